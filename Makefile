@@ -27,7 +27,7 @@ BUILD_BINARY = $(if $(PROGRAM),,$(if $(filter yes,$(PGO)),optimised,build))
 REPORTS := $(CURDIR)/dist/results
 SCREENSHOTS := $(CURDIR)/docs/screenshots
 
-.PHONY: help demo screenshots reference libraries test lint sim mutants fuzz bench bench-recovery bench-register bench-peers storm storm-mutant morning morning-curves chaos chaos-mutants chaos-clean build deps clean-demo
+.PHONY: help demo screenshots reference libraries test lint sim mutants fuzz bench bench-peers storm storm-mutant morning morning-curves chaos chaos-mutants chaos-clean build deps clean-demo
 
 # Lists each target that has a comment after "##", under the headings that begin with "##@".
 help:
@@ -167,39 +167,13 @@ measure: deps ## as root: measure all that the manual publishes, and write its p
 	@test -x $(or $(PROGRAM),$(OPTIMISED_DIR)/quorate) $(if $(PROGRAM),,|| $(MAKE) --no-print-directory optimised)
 	@exec python3 -B tests/load/measure/main.py $(or $(PROGRAM),$(OPTIMISED_DIR)/quorate) $(MEASURE_FLAGS)
 
-bench: build ## run the benchmarks at their full size, and compare them with our aims; like the targets below, it writes dist/results/
-	@cargo bench --locked --profile release --workspace --bench cluster -- $(BENCH_FLAGS)
-	@cargo bench --locked --profile release --workspace --bench growth
-	@cargo bench --locked --profile release --workspace --bench lockout
-	@cargo bench --locked --profile release --workspace --bench population
-	@cargo bench --locked --profile release --workspace --bench recovery -- sizes
-	@cargo bench --locked --profile release --workspace --bench recovery -- archiver
-	@cargo bench --locked --profile release --workspace --bench register
-	@cargo bench --locked --profile release --workspace --bench scaling
-	@cargo bench --locked --profile release --workspace --bench sites
-	@cargo bench --locked --profile release --workspace --bench statements
-	@cargo bench --locked --profile release --workspace --bench terminals
+bench: build ## run the benchmarks at their full size, or one: BENCH_FLAGS='register --rows 20000' or --help; like the targets below, it writes dist/results/
+	@cargo bench --locked --profile release --workspace --bench bench -- $(BENCH_FLAGS)
+ifndef BENCH_FLAGS
 	@cargo bench --locked --profile release --package quorate-gateway --bench public
 	@deploy/install-build-deps.sh --browser
-	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/bench.mjs $(REPORTS) && tests/load/bench/stamp.sh $(REPORTS)/pages.md
-
-bench-recovery: build ## measure restore, verify and backup; RECOVERY_FLAGS=archiver measures what the archiver costs
-	@cargo bench --locked --profile release --workspace --bench recovery -- $(or $(RECOVERY_FLAGS),sizes)
-
-bench-register: build ## import a register beside sales; REGISTER_FLAGS='--rows 20000000' chooses its size
-	@cargo bench --locked --profile release --workspace --bench register -- $(REGISTER_FLAGS)
-
-.PHONY: bench-portal
-bench-portal: build ## register 200,000 holders beside sales while a node is killed; PORTAL_FLAGS=--help
-	@cargo bench --locked --profile release --workspace --bench portal -- $(PORTAL_FLAGS)
-
-.PHONY: bench-sites
-bench-sites: build ## import, change, export and report on 533,000 sites beside sales; SITES_FLAGS=--help
-	@cargo bench --locked --profile release --workspace --bench sites -- $(SITES_FLAGS)
-
-.PHONY: bench-statements
-bench-statements: build ## read a month's statements of 27,000 sites beside sales, and measure what the feed costs
-	@cargo bench --locked --profile release --workspace --bench statements -- $(STATEMENTS_FLAGS)
+	@web=$$(.ci/need browser) && QUORATE=$(QUORATE) node $$web/bench.mjs $(REPORTS) && tests/load/meter/stamp.sh $(REPORTS)/pages.md
+endif
 
 bench-peers: $(BUILD_BINARY) ## compare with PostgreSQL, Redis and etcd; PGO=yes measures the binary of a package; PEERS_FLAGS='--rounds 1 --seconds 3' is quick
 	@cargo build --quiet --locked --release --manifest-path tests/load/peers/Cargo.toml --target-dir $(CARGO_TARGET_DIR)/peers
@@ -211,8 +185,8 @@ endif
 		$(if $(PROGRAM),,--counted-program $(QUORATE)-counted) $(PEERS_FLAGS)
 
 storm: deps ## send a cluster more customers than it can serve; CONTROL=1 also runs it without admission
-	@cargo build --release --locked --workspace --bin quorate --bin quorate-storm
-	@control=$(if $(CONTROL),$$(tests/faults/mutants/build.sh quorate)) && exec $(CARGO_TARGET_DIR)/release/quorate-storm \
+	@cargo build --release --locked --workspace --bin quorate --bin quorate-morning
+	@control=$(if $(CONTROL),$$(tests/faults/mutants/build.sh quorate)) && exec $(CARGO_TARGET_DIR)/release/quorate-morning storm \
 		$${control:+--control $$control} $(STORM_FLAGS)
 
 morning: deps ## play 11 March 2020 with 60,000 terminals; MORNING_FLAGS='--scale 0.1' is smaller, CONTROL=0 omits the control

@@ -14,6 +14,8 @@ x-quorate: &quorate
 x-node: &node
   <<: *quorate
   command: [node, --config, /etc/quorate/node.toml]
+  environment:
+    QUORATE_MIGRATE: ${QUORATE_MIGRATE:-false}
   cpus: 1
 
 services:

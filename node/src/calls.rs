@@ -14,6 +14,9 @@ use quorate_proto::internal::{
 
 use crate::raft::PeerUnreachable;
 
+/// A call in progress.
+pub(crate) type Call<T, E = PeerUnreachable> = BoxFuture<'static, Result<T, E>>;
+
 /// Calls from one node to another. Any call may fail or hang, so callers need a timeout unless stated otherwise.
 pub trait Calls: Send + Sync + 'static {
     /// Opens a stream of Raft messages. The returned replies end when the connection is lost. The connection is closed
@@ -22,28 +25,20 @@ pub trait Calls: Send + Sync + 'static {
         &self,
         node: NodeId,
         frames: BoxStream<'static, PeerFrame>,
-    ) -> BoxFuture<'static, Result<BoxStream<'static, PeerFrame>, PeerUnreachable>>;
+    ) -> Call<BoxStream<'static, PeerFrame>>;
 
     /// Sends a snapshot on a separate connection and waits for the reply.
     fn install_snapshot(
         &self,
         node: NodeId,
         frames: BoxStream<'static, SnapshotFrame>,
-    ) -> BoxFuture<'static, Result<SnapshotReply, PeerUnreachable>>;
+    ) -> Call<SnapshotReply>;
 
     /// Dials a node at this address instead of its known ones, and asks which process it is.
-    fn identify(
-        &self,
-        node: NodeId,
-        address: String,
-    ) -> BoxFuture<'static, Result<NodeProcess, PeerUnreachable>>;
+    fn identify(&self, node: NodeId, address: String) -> Call<NodeProcess>;
 
     /// Asks a node to dial the caller at this address.
-    fn call_back(
-        &self,
-        node: NodeId,
-        address: String,
-    ) -> BoxFuture<'static, Result<CallBackResponse, PeerUnreachable>>;
+    fn call_back(&self, node: NodeId, address: String) -> Call<CallBackResponse>;
 
     /// Proposes to the system shard. The node must lead it. `founding`: the caller's; 0 if it has none.
     fn propose_system(
@@ -51,38 +46,27 @@ pub trait Calls: Send + Sync + 'static {
         node: NodeId,
         founding: u64,
         command: SystemCommand,
-    ) -> BoxFuture<'static, Result<SystemOutcome, SystemError>>;
+    ) -> Call<SystemOutcome, SystemError>;
 
     /// The node's cluster view, then every newer one, until the connection is lost.
-    fn watch(
-        &self,
-        node: NodeId,
-    ) -> BoxFuture<'static, Result<BoxStream<'static, ClusterEvent>, SystemError>>;
+    fn watch(&self, node: NodeId) -> Call<BoxStream<'static, ClusterEvent>, SystemError>;
 
     /// Delivers outbox rows to shards that the node leads.
     fn deliver_stock(
         &self,
         node: NodeId,
         request: DeliverStockRequest,
-    ) -> BoxFuture<'static, Result<DeliverStockResponse, PeerUnreachable>>;
+    ) -> Call<DeliverStockResponse>;
 
-    /// Asks how far a node is with a merge. By default, it does not know this call.
-    fn await_merge(
-        &self,
-        node: NodeId,
-        _request: AwaitMergeRequest,
-    ) -> BoxFuture<'static, Result<AwaitMergeResponse, PeerUnreachable>> {
-        Box::pin(async move { Err(PeerUnreachable::new(node, "it cannot merge shards")) })
-    }
+    /// Asks how far a node is with a merge.
+    fn await_merge(&self, node: NodeId, request: AwaitMergeRequest) -> Call<AwaitMergeResponse>;
 
-    /// Asks what a shard that the node leads lacks of these sales. `None`, the default: the node does not know this call.
+    /// Asks what a shard that the node leads lacks of these sales.
     fn compare_sales(
         &self,
-        _node: NodeId,
-        _request: CompareSalesRequest,
-    ) -> BoxFuture<'static, Result<Option<CompareSalesResponse>, PeerUnreachable>> {
-        Box::pin(async { Ok(None) })
-    }
+        node: NodeId,
+        request: CompareSalesRequest,
+    ) -> Call<CompareSalesResponse>;
 }
 
 /// Why a proposal to the system shard has no outcome.

@@ -207,6 +207,8 @@ pub struct NodeConfig {
     pub data_dir: PathBuf,
     /// Whether the node founds the cluster with the other initial nodes, unless it exists.
     pub bootstrap: bool,
+    /// Whether the node opens a disk whose cluster version it no longer serves, and raises that version.
+    pub migrate: bool,
     /// Certificate, key and certificate authorities.
     pub tls: Reloadable<TlsMaterial>,
     /// Traces the calls that gateways have sampled.

@@ -5,10 +5,10 @@
 //!
 //! Invariant: after a storage error nothing more is acknowledged.
 
-use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
+use derive_more::Display;
 use quorate_core::CoreError;
 use quorate_proto::ids::ShardId;
 use quorate_proto::version::UnsupportedVersion;
@@ -36,7 +36,8 @@ pub enum StartError {
 }
 
 /// Why the node must stop.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, Display, PartialEq, Eq)]
+#[display("{action}: {detail}")]
 pub(crate) struct Cause {
     action: &'static str,
     detail: String,
@@ -51,12 +52,6 @@ impl Cause {
     }
 }
 
-impl fmt::Display for Cause {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}: {}", self.action, self.detail)
-    }
-}
-
 impl From<StorageError> for Cause {
     fn from(error: StorageError) -> Self {
         Self::new(error.action, error.detail)
@@ -64,20 +59,13 @@ impl From<StorageError> for Cause {
 }
 
 /// Reports and awaits a fatal error. Cheap to clone.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct Failure {
     cause: Arc<watch::Sender<Option<Cause>>>,
     is_closed: Arc<AtomicBool>,
 }
 
 impl Failure {
-    pub(crate) fn new() -> Self {
-        Self {
-            cause: Arc::new(watch::Sender::new(None)),
-            is_closed: Arc::default(),
-        }
-    }
-
     /// Reports a fatal error, which stops the node. Only the first one is kept.
     pub(crate) fn raise(&self, cause: impl Into<Cause>) {
         let cause = cause.into();
@@ -142,7 +130,7 @@ mod tests {
 
     #[test]
     fn after_the_replicas_have_stopped_only_the_log_can_fail() {
-        let failure = Failure::new();
+        let failure = Failure::default();
         failure.clone().close();
         failure.raise(StorageError::new("syncing the log", "it is closed"));
         assert_eq!(failure.cause(), None);
@@ -165,7 +153,7 @@ mod tests {
             (CoreError::Contradiction("no range".to_owned()), false),
             (CoreError::Time { time_ms: i64::MAX }, false),
         ] {
-            let failure = Failure::new();
+            let failure = Failure::default();
             failure.read_failed(ShardId::new(1), &error);
             assert_eq!(failure.cause().is_some(), stops, "{error}");
         }

@@ -99,14 +99,9 @@ impl Health {
         self.state.lock().condition
     }
 
-    /// Free space on the disk, bytes; `None` if it is not known.
-    pub(crate) fn free_bytes(&self) -> Option<u64> {
-        self.state.lock().space.map(|space| space.free)
-    }
-
-    /// The size of the disk, bytes; `None` if it is not known.
-    pub(crate) fn capacity_bytes(&self) -> Option<u64> {
-        self.state.lock().space.map(|space| space.capacity)
+    /// The size of the disk and its free space, as last measured; `None` if they are not known.
+    pub(crate) fn space(&self) -> Option<DiskSpace> {
+        self.state.lock().space
     }
 
     /// How long syncs have taken for some time; zero if that is not known.

@@ -17,6 +17,7 @@ mod calls;
 mod clock;
 mod config;
 mod contacts;
+mod error;
 mod failure;
 mod gateways;
 mod health;
@@ -46,12 +47,13 @@ mod version;
 pub use config::{
     ClusterConfig, ClusterConfigError, InitialNode, NodeConfig, Purpose, ShardLimits,
 };
+pub use error::NodeError;
 pub use failure::REMOVED;
 pub use limits::OPEN_FILES;
 #[doc(hidden)]
 pub use metrics::metric_registry;
 #[doc(hidden)]
 pub use raft::decoders;
-pub use run::{NodeError, run};
+pub use run::run;
 pub use stopped::{StoppedNode, StoppedReplica};
 pub use storage::{DISK_FORMAT, REPLACE_DISK, StorageTuning};

@@ -1,5 +1,6 @@
 //! The checks of a node's start, for a caller that does not start it. They change nothing.
 
+use std::path::Path;
 use std::sync::Arc;
 
 use quorate_link::env::Env;
@@ -8,9 +9,9 @@ use quorate_link::rotation::Certificates;
 use quorate_link::tls::ClientAuth;
 
 use crate::config::NodeConfig;
+use crate::error::NodeError;
 use crate::limits;
-use crate::run::{NodeError, check_owner};
-use crate::storage::{DiskIdentity, DiskSpace, format};
+use crate::storage::{DiskIdentity, DiskSpace, format, owner};
 
 /// The difference between two nodes' clocks from which on one of them leads nothing, milliseconds.
 pub const CLOCK_WRONG_MS: u64 = limits::CLOCK_WRONG_MS;
@@ -42,6 +43,14 @@ pub fn data_directory(config: &NodeConfig) -> Result<bool, NodeError> {
     };
     identity.check(dir, &config.cluster.cluster_id, config.node_id)?;
     Ok(true)
+}
+
+pub(crate) fn check_owner(dir: &Path) -> Result<(), NodeError> {
+    owner::check(dir).map_err(|foreign| NodeError::Owner {
+        dir: dir.to_owned(),
+        user: foreign.user,
+        detail: foreign.to_string(),
+    })
 }
 
 /// The least that a node keeps free on a file system of this size, bytes.

@@ -47,7 +47,7 @@ pub(crate) fn check(
     require(!health.is_address_wrong, NotReady::WrongAddress)?;
     let map = system.views.borrow().clone().ok_or(NotReady::NotJoined)?;
     let listed_disk = map.node(system.this).map(|it| it.incarnation);
-    let has_joined = listed_disk == Some(system.process.incarnation);
+    let has_joined = listed_disk == Some(system.process.incarnation) && system.version.is_served();
     require(has_joined, NotReady::NotJoined)?;
     require(system.contacts.was_dialled(), NotReady::NotDialled)?;
     require(system.clock.state().may_lead(), NotReady::WrongClock)?;

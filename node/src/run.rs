@@ -1,97 +1,27 @@
 //! Runs a node as a process: opens its disk and its ports, and shuts it down.
 
+use std::net::SocketAddr;
 use std::num::NonZeroU64;
-use std::path::{Path, PathBuf};
+use std::path::Path;
 use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use quorate_link::env::Env;
 use quorate_link::monitoring;
-use quorate_link::tls::TlsError;
 use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
-use crate::config::{ClusterConfigError, NodeConfig};
+use crate::config::NodeConfig;
+use crate::error::{NodeError, lock_failed};
 use crate::failure::StartError;
+use crate::migrate::{run_migration, stored_version};
 use crate::monitor::Monitor;
 use crate::preflight;
 use crate::running::{NodeParts, RunningNode};
 use crate::shard::{Upkeep, run_majority_watch};
-use crate::storage::{
-    DirectoryLock, DiskIdentity, DiskSecret, FormatError, IdentityError, LockError, RocksEngine,
-    StorageError, format, owner,
-};
+use crate::storage::{DirectoryLock, DiskIdentity, DiskSecret, RocksEngine, StorageError, format};
 use crate::transport::{self, NodeCalls};
-
-/// Why a node did not start, or stopped.
-#[derive(Debug, thiserror::Error)]
-pub enum NodeError {
-    /// The cluster configuration is invalid.
-    #[error("the cluster configuration is invalid: {0}")]
-    Config(#[from] ClusterConfigError),
-    /// The certificates cannot be used.
-    #[error("the certificates cannot be used: {0}")]
-    Tls(#[from] TlsError),
-    /// The address is in use or does not belong to this machine.
-    #[error("cannot listen on {address}: {source}")]
-    Listen {
-        /// The configured address.
-        address: std::net::SocketAddr,
-        /// The operating system's error.
-        source: std::io::Error,
-    },
-    /// Another process uses the data directory.
-    #[error("the node is already running as {process}, which uses {dir}", dir = dir.display())]
-    AlreadyRunning {
-        /// `process N`, or `another process` if its id is not known.
-        process: String,
-        /// The data directory.
-        dir: PathBuf,
-    },
-    /// The disk belongs to another node, has another format, or its identity is damaged.
-    #[error("{0}")]
-    Disk(String),
-    /// Files of the data directory belong to another user.
-    #[error("{detail}")]
-    Owner {
-        /// The data directory.
-        dir: PathBuf,
-        /// The id of the user that the node runs as.
-        user: u32,
-        /// Which file, and whose it is.
-        detail: String,
-    },
-    /// Storage failed during startup.
-    #[error("{dir}: {detail}", dir = dir.display())]
-    Storage {
-        /// The data directory.
-        dir: PathBuf,
-        /// What failed, with file and offset if known.
-        detail: String,
-    },
-    /// The cluster has a version that this build does not support.
-    #[error("{0}")]
-    Version(String),
-    /// The server failed.
-    #[error("the server failed: {0}")]
-    Serve(String),
-    /// The node stopped because of a fatal error.
-    #[error("the node stopped: {0}")]
-    Failed(String),
-}
-
-impl From<IdentityError> for NodeError {
-    fn from(error: IdentityError) -> Self {
-        Self::Disk(error.to_string())
-    }
-}
-
-impl From<FormatError> for NodeError {
-    fn from(error: FormatError) -> Self {
-        Self::Disk(error.to_string())
-    }
-}
 
 /// Runs a node until `shutdown` completes or a fatal error occurs. Sends to `ready` once the node accepts connections.
 ///
@@ -116,23 +46,15 @@ async fn run_until(
     config.cluster.validate()?;
     let env = config.cluster.with_cluster_clock(env);
     let certificates = preflight::certificates(&config, &env)?;
-    check_owner(&config.data_dir)?;
+    preflight::check_owner(&config.data_dir)?;
     // Before the lock, which writes to the directory.
     format::check(&config.data_dir)?;
     // Before the ports: they would be in use as well.
-    let _lock = lock_directory(&config.data_dir)?;
-    let listener = TcpListener::bind(config.listen)
-        .await
-        .map_err(|source| NodeError::Listen {
-            address: config.listen,
-            source,
-        })?;
+    let _lock = DirectoryLock::take(&config.data_dir)
+        .map_err(|error| lock_failed(&config.data_dir, &error))?;
+    let listener = listen(config.listen).await?;
     let metrics_listener = match config.metrics_listen {
-        Some(address) => Some(
-            TcpListener::bind(address)
-                .await
-                .map_err(|source| NodeError::Listen { address, source })?,
-        ),
+        Some(address) => Some(listen(address).await?),
         None => None,
     };
     let is_disk_new = DiskIdentity::read(&config.data_dir)?.is_none();
@@ -156,6 +78,14 @@ async fn run_until(
     };
 
     let engine = RocksEngine::open(&config.data_dir, config.storage).map_err(storage_failed)?;
+    // Before any row is written, so that the old release can still run on this disk. Every release reads the tables that RocksDB has
+    // made of its write-ahead log, because their format is pinned.
+    if !config.migrate
+        && let Some(version) = stored_version(&engine).map_err(storage_failed)?
+        && version < config.supported.first
+    {
+        return Err(NodeError::NeedsMigration(version, config.data_dir));
+    }
     let engine = Arc::new(engine);
     let monitored_engine = Arc::downgrade(&engine);
     let addresses = config.cluster.addresses(&config.seeds);
@@ -190,6 +120,9 @@ async fn run_until(
         let follow = monitor.follow(Arc::downgrade(&node), monitored_engine);
         env.spawn("monitor", follow);
     }
+    if config.migrate {
+        env.spawn("migration", run_migration(Arc::clone(&node.system)));
+    }
     let majorities = run_majority_watch(Arc::clone(&node.replicas));
     let majorities = env.spawn("majority watch", majorities);
     let system = Arc::clone(&node.system);
@@ -220,6 +153,11 @@ async fn run_until(
     served.map_err(|e| NodeError::Serve(e.to_string()))
 }
 
+async fn listen(address: SocketAddr) -> Result<TcpListener, NodeError> {
+    let bound = TcpListener::bind(address).await;
+    bound.map_err(|source| NodeError::Listen { address, source })
+}
+
 fn upkeep(config: &NodeConfig) -> Upkeep {
     let defaults = Upkeep::default();
     let rate = config.snapshot_bytes_per_second.map(NonZeroU64::get);
@@ -228,29 +166,6 @@ fn upkeep(config: &NodeConfig) -> Upkeep {
         log_keep_time: config.log_keep_time.unwrap_or(defaults.log_keep_time),
         log_caches_bytes: config.storage.log_caches_bytes,
         ..defaults
-    }
-}
-
-pub(crate) fn check_owner(dir: &Path) -> Result<(), NodeError> {
-    owner::check(dir).map_err(|foreign| NodeError::Owner {
-        dir: dir.to_owned(),
-        user: foreign.user,
-        detail: foreign.to_string(),
-    })
-}
-
-fn lock_directory(dir: &Path) -> Result<DirectoryLock, NodeError> {
-    DirectoryLock::take(dir).map_err(|error| lock_failed(dir, &error))
-}
-
-/// Why a data directory cannot be used.
-pub(crate) fn lock_failed(dir: &Path, error: &LockError) -> NodeError {
-    match error {
-        LockError::InUse(process) => NodeError::AlreadyRunning {
-            process: process.map_or("another process".to_owned(), |id| format!("process {id}")),
-            dir: dir.to_owned(),
-        },
-        LockError::Io { .. } => NodeError::Disk(error.to_string()),
     }
 }
 

@@ -110,7 +110,7 @@ impl RunningNode {
 
     async fn open(parts: NodeParts) -> Result<Arc<Self>, StartError> {
         let env = parts.env.clone();
-        let failure = Failure::new();
+        let failure = Failure::default();
         let rollback =
             RollbackDetector::open(&*parts.engine, parts.incarnation, &parts.disk_secret)?;
         let (queue, committer) =

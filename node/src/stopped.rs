@@ -7,8 +7,8 @@ use std::path::{Path, PathBuf};
 use quorate_core::{ReadError, VisitRow};
 use quorate_proto::ids::{NodeId, ShardId};
 
+use crate::error::{NodeError, lock_failed};
 use crate::raft::{LogPosition, last_entry, pending_splits, read_to_last_entry};
-use crate::run::{NodeError, lock_failed};
 use crate::shard::stored_shards;
 use crate::storage::{DirectoryLock, DiskIdentity, RocksEngine, StorageError, format};
 

@@ -1,7 +1,10 @@
 //! Memory and disk use of this process, from `/proc`.
 
-use std::fs::{self, File};
+use std::fs::File;
 use std::os::unix::fs::FileExt as _;
+
+use procfs_core::FromRead as _;
+use procfs_core::process::{Io, Status};
 
 /// Memory and disk use of this process.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -26,40 +29,24 @@ impl ProcessUsage {
 
     /// The current values. Those that cannot be read are 0.
     pub(crate) fn read(&self) -> Usage {
-        let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+        let status = Status::from_file("/proc/self/status").ok();
         Usage {
-            memory_bytes: 1024 * parse_field(&status, "VmRSS:").unwrap_or(0),
-            written_bytes: parse_field(&self.io(), "write_bytes:").unwrap_or(0),
+            memory_bytes: 1024 * status.and_then(|status| status.vmrss).unwrap_or(0),
+            written_bytes: self.io().map_or(0, |io| io.write_bytes),
         }
     }
 
-    fn io(&self) -> String {
+    fn io(&self) -> Option<Io> {
         // It has seven lines of at most 50 bytes.
         let mut text = [0; 512];
-        let length = self.io.as_ref().map(|io| io.read_at(&mut text, 0));
-        let length = length.and_then(Result::ok).unwrap_or(0);
-        String::from_utf8_lossy(&text[..length]).into_owned()
+        let length = self.io.as_ref()?.read_at(&mut text, 0).ok()?;
+        Io::from_read(&text[..length]).ok()
     }
-}
-
-/// The number after `name` in its line.
-fn parse_field(text: &str, name: &str) -> Option<u64> {
-    text.lines()
-        .find_map(|line| line.strip_prefix(name))
-        .and_then(|rest| rest.split_whitespace().next())
-        .and_then(|number| number.parse().ok())
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_field_is_found_by_its_full_name() {
-        let text = "VmPeak:\t  10 kB\nVmRSS:\t  1234 kB\n";
-        assert_eq!(parse_field(text, "VmRSS:"), Some(1234));
-        assert_eq!(parse_field(text, "VmSwap:"), None);
-    }
 
     #[test]
     fn memory_use_is_reported() {
@@ -69,8 +56,7 @@ mod tests {
     #[test]
     fn the_counters_are_read_again_each_time() {
         let usage = ProcessUsage::open();
-        let first = usage.io();
-        assert!(parse_field(&first, "write_bytes:").is_some(), "{first:?}");
-        assert!(parse_field(&usage.io(), "write_bytes:").is_some());
+        assert!(usage.io().is_some());
+        assert!(usage.io().is_some(), "the second reading");
     }
 }

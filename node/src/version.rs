@@ -11,7 +11,7 @@ use quorate_proto::version::{SupportedVersions, UnsupportedVersion};
 /// The cluster version that this node knows, and the versions that it supports.
 pub(crate) struct KnownVersion {
     pub(crate) supported: SupportedVersions,
-    /// That of the newest cluster view. Before there is one, the first that this node supports.
+    /// That of the newest cluster view. Before there is one, the first version, which no node serves.
     cluster: AtomicU32,
 }
 
@@ -19,7 +19,7 @@ impl KnownVersion {
     pub(crate) fn new(supported: SupportedVersions) -> Arc<Self> {
         Arc::new(Self {
             supported,
-            cluster: AtomicU32::new(supported.first.get()),
+            cluster: AtomicU32::new(supported.replayed().first.get()),
         })
     }
 
@@ -28,61 +28,28 @@ impl KnownVersion {
         ClusterVersion::new(self.cluster.load(Ordering::Relaxed))
     }
 
-    /// Takes the version of a cluster view. It never falls.
+    /// Whether the node knows the cluster's version, and serves that version. Once true, it stays true.
+    pub(crate) fn is_served(&self) -> bool {
+        self.cluster() >= self.supported.first
+    }
+
+    /// Takes the version of a cluster view. The known version never falls, so an outdated view changes nothing.
     ///
     /// # Errors
-    /// This node does not support it, and must stop.
+    /// The version is later than this build's, so the node must stop.
     pub(crate) fn follow(&self, cluster: ClusterVersion) -> Result<(), UnsupportedVersion> {
-        self.supported.check(cluster)?;
+        self.supported.replayed().check(cluster)?;
         self.cluster.fetch_max(cluster.get(), Ordering::Relaxed);
         Ok(())
     }
 }
 
-/// Whether a leader of the system shard with this build must hold the cluster version before it logs anything else. A new cluster is
-/// not held: it gets the latest version of its nodes when the last of them registers.
+/// Whether a leader of the system shard with this build must hold the cluster version before it logs anything else.
 pub(crate) fn must_hold(view: &ClusterView, supported: SupportedVersions) -> bool {
-    // An initial node has no incarnation until it has registered.
-    let is_new = view.nodes.iter().any(|node| node.incarnation == 0);
-    !view.version_held && !is_new && supported.last > view.cluster_version
-}
-
-/// Whether every node can call back to the address of a node that joins. Builds of version 1 cannot.
-pub(crate) fn can_call_back(cluster: ClusterVersion) -> bool {
-    cluster >= ClusterVersion::SECOND
-}
-
-/// Whether the view has a founding id, and its programs have the rules of their time zones. Version 1 has neither.
-pub(crate) fn completes_view(cluster: ClusterVersion) -> bool {
-    cluster >= ClusterVersion::SECOND
-}
-
-/// Whether the view lists the nodes that do not answer. Version 1 has no such list.
-pub(crate) fn lists_unresponsive_nodes(cluster: ClusterVersion) -> bool {
-    cluster >= ClusterVersion::SECOND
-}
-
-/// Whether leaders count denied checks. Versions 1 and 2 have no command for the counts.
-pub(crate) fn counts_denied_checks(cluster: ClusterVersion) -> bool {
-    cluster >= ClusterVersion::THIRD
-}
-
-/// Whether leaders drive sweeps. Before version 4, a row is erased only when a command writes to its holder or site.
-pub(crate) fn has_sweeps(cluster: ClusterVersion) -> bool {
-    cluster >= ClusterVersion::FOURTH
-}
-
-/// Whether a shard can have records that are set aside. Before version 6, such a record fails its batch.
-pub(crate) fn sets_bad_records_aside(cluster: ClusterVersion) -> bool {
-    cluster >= ClusterVersion::SIXTH
+    !view.version_held && supported.last > view.cluster_version
 }
 
 /// Whether the view has the date of the last restore or repair. Versions before 9 have no command for it.
 pub(crate) fn dates_losses(cluster: ClusterVersion) -> bool {
     cluster >= ClusterVersion::NINTH
-}
-
-/// Whether the view can have a placement goal. Before version 8, every shard has three replicas.
-pub(crate) fn has_placement_goal(cluster: ClusterVersion) -> bool {
-    cluster >= ClusterVersion::EIGHTH
 }

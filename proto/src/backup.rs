@@ -1,7 +1,6 @@
 //! Backups: copies of the shards of a cluster, and how the empty shards of a new cluster are filled from them.
 
-use std::fmt;
-
+use derive_more::Constructor;
 use minicbor::{Decode, Encode};
 
 use crate::{
@@ -9,7 +8,7 @@ use crate::{
     counts::ShardTotals,
     deferred::Deferred,
     desk::DeskGuards,
-    encoding::added_list,
+    encoding::added,
     ids::{ClusterVersion, ProgramId},
     pepper::Peppers,
     portal::Portal,
@@ -17,17 +16,12 @@ use crate::{
 };
 
 /// Identifies a backup.
-#[derive(Clone, Copy, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, PartialEq, Eq, Encode, Decode, Constructor, derive_more::Debug)]
 #[cbor(transparent)]
+#[debug("{:032x}", u128::from_be_bytes(*_0))]
 pub struct BackupId(#[cbor(n(0), with = "minicbor::bytes")] [u8; 16]);
 
 impl BackupId {
-    /// The id with these 16 bytes.
-    #[must_use]
-    pub const fn new(bytes: [u8; 16]) -> Self {
-        Self(bytes)
-    }
-
     /// Its 16 bytes.
     #[must_use]
     pub const fn bytes(&self) -> &[u8; 16] {
@@ -35,14 +29,10 @@ impl BackupId {
     }
 }
 
-impl fmt::Debug for BackupId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:032x}", u128::from_be_bytes(self.0))
-    }
-}
-
 /// A row as a shard stores it.
-#[derive(Clone, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, PartialEq, Eq, Encode, Decode, derive_more::Debug)]
+// Omits the content, which may be about a person.
+#[debug("StoredRow({} bytes)", self.size())]
 pub struct StoredRow {
     /// Its key.
     #[cbor(n(0), with = "minicbor::bytes")]
@@ -57,13 +47,6 @@ impl StoredRow {
     #[must_use]
     pub fn size(&self) -> usize {
         self.key.len() + self.value.len()
-    }
-}
-
-/// Omits the content, which may be about a person.
-impl fmt::Debug for StoredRow {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "StoredRow({} bytes)", self.size())
     }
 }
 
@@ -106,7 +89,7 @@ pub struct ClusterSettings {
     #[n(3)]
     pub peppers: Option<Peppers>,
     /// See [`ClusterView::deferred`].
-    #[cbor(n(4), with = "added_list", has_nil)]
+    #[cbor(n(4), with = "added", has_nil)]
     pub deferred: Vec<Deferred>,
     /// See [`ClusterView::chosen_default`]. Without it, the first of `programs` becomes the default.
     #[n(5)]
@@ -115,7 +98,7 @@ pub struct ClusterSettings {
     #[n(6)]
     pub desk_guards: Option<DeskGuards>,
     /// See [`ClusterView::portals`]. From cluster version 9 on.
-    #[cbor(n(7), with = "added_list", has_nil)]
+    #[cbor(n(7), with = "added", has_nil)]
     pub portals: Vec<Portal>,
 }
 

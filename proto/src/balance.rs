@@ -1,5 +1,6 @@
 //! What a holder can buy now: the question, and a shard's answer.
 
+use derive_more::Constructor;
 use minicbor::{Decode, Encode};
 
 use crate::{
@@ -10,8 +11,7 @@ use crate::{
 };
 
 /// A holder in a program, as their ID or their card names them.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, Constructor)]
 pub struct HolderQuery {
     /// The holder.
     #[n(0)]
@@ -32,7 +32,6 @@ pub struct HolderQuery {
 
 /// What a holder can buy now.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
 pub struct BalanceAnswer {
     /// Every product of the program, in its order.
     #[n(0)]
@@ -58,8 +57,7 @@ pub struct BalanceAnswer {
 }
 
 /// The verdict on the smallest sale of one product.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, Constructor)]
 pub struct ProductVerdict {
     /// The product.
     #[n(0)]
@@ -73,26 +71,6 @@ pub struct ProductVerdict {
     /// Denials: when it could be granted, Unix milliseconds.
     #[n(3)]
     pub next_eligible_ms: Option<i64>,
-}
-
-impl HolderQuery {
-    /// The question with these fields.
-    #[must_use]
-    pub const fn new(
-        citizen: CitizenKey,
-        program: ProgramId,
-        claims: Claims,
-        id_scheme: IdScheme,
-        card_serial: Option<u32>,
-    ) -> Self {
-        Self {
-            citizen,
-            program,
-            claims,
-            id_scheme,
-            card_serial,
-        }
-    }
 }
 
 impl BalanceAnswer {
@@ -111,23 +89,5 @@ impl BalanceAnswer {
     pub fn is_card_refused(&self) -> bool {
         let mut details = self.products.iter().map(|it| it.detail);
         details.any(|it| it == Some(DenialDetail::CardNotValid))
-    }
-}
-
-impl ProductVerdict {
-    /// The verdict with these fields.
-    #[must_use]
-    pub const fn new(
-        product: ProductId,
-        denied: Option<DenialReason>,
-        detail: Option<DenialDetail>,
-        next_eligible_ms: Option<i64>,
-    ) -> Self {
-        Self {
-            product,
-            denied,
-            detail,
-            next_eligible_ms,
-        }
     }
 }

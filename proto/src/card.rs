@@ -10,8 +10,6 @@
 //!
 //! The signature is over `quorate-card-v1` and all bytes before it. The key id is the first 4 bytes of the public key.
 
-use std::fmt;
-
 use data_encoding::BASE32_NOPAD;
 use thiserror::Error;
 
@@ -37,7 +35,9 @@ const NO_DIGIT: u8 = 255;
 const _: () = assert!(4 + 33 + 33 + 2 + 4 + 1 + ENCRYPTED_ID_BYTES + 64 <= limits::CARD_BYTES_MAX);
 
 /// A card whose signature has not been checked.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, PartialEq, Eq, derive_more::Debug)]
+// Omits what would let a reader of a log use the card.
+#[debug("Card {{ program: {program:?}, serial: {serial}, .. }}")]
 pub struct Card {
     /// The first bytes of the public key that checks the signature.
     pub key_id: [u8; 4],
@@ -134,16 +134,6 @@ impl Card {
         bytes.push(self.id_digit.unwrap_or(NO_DIGIT));
         bytes.extend(self.encrypted_id);
         bytes
-    }
-}
-
-/// Omits what would let a reader of a log use the card.
-impl fmt::Debug for Card {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Card")
-            .field("program", &self.program)
-            .field("serial", &self.serial)
-            .finish_non_exhaustive()
     }
 }
 

@@ -13,7 +13,7 @@ use crate::{
     command::Split,
     deferred::Deferred,
     desk::DeskGuards,
-    encoding::added_list,
+    encoding::added,
     ids::{
         ClusterVersion, Epoch, FoundingId, HistoryId, NodeId, ProgramId, ReplicaId, ShardId,
         SiteType,
@@ -90,19 +90,19 @@ pub struct ClusterView {
     #[n(17)]
     pub founding: Option<FoundingId>,
     /// Replicas on disks that their nodes have started without, as long as their groups may count on them. Oldest first.
-    #[cbor(n(18), with = "added_list", has_nil)]
+    #[cbor(n(18), with = "added", has_nil)]
     pub absent: Vec<AbsentReplica>,
     /// Nodes that have not answered the leader of the system shard for some seconds, or whose disks hang. By id.
-    #[cbor(n(19), with = "added_list", has_nil)]
+    #[cbor(n(19), with = "added", has_nil)]
     pub unresponsive: Vec<NodeId>,
     /// Writes that wait for their shards, oldest first. Gateways are sent only the revocations.
-    #[cbor(n(20), with = "added_list", has_nil)]
+    #[cbor(n(20), with = "added", has_nil)]
     pub deferred: Vec<Deferred>,
     /// See [`Self::default_program`]. `None` until a program is added or chosen in [`ClusterVersion::THIRD`].
     #[n(21)]
     pub chosen_default: Option<ProgramId>,
     /// What is left of programs that were removed, oldest first: see [`Program::removed`]. Their ids are never used again.
-    #[cbor(n(22), with = "added_list", has_nil)]
+    #[cbor(n(22), with = "added", has_nil)]
     pub removed_programs: Vec<Program>,
     /// See [`Self::repairs`]. `None` until the first one.
     #[n(23)]
@@ -127,10 +127,10 @@ pub struct ClusterView {
     #[n(29)]
     pub merging: Option<Merge>,
     /// The last shards that merges have ended, oldest first.
-    #[cbor(n(30), with = "added_list", has_nil)]
+    #[cbor(n(30), with = "added", has_nil)]
     pub merged: Vec<MergedShard>,
     /// The portals that may register holders, by name and program.
-    #[cbor(n(31), with = "added_list", has_nil)]
+    #[cbor(n(31), with = "added", has_nil)]
     pub portals: Vec<Portal>,
     /// An instant after the last restore or repair, Unix milliseconds. `None`: there was none, or it has no date yet.
     #[n(32)]
@@ -370,7 +370,7 @@ pub struct NodeInfo {
     #[n(3)]
     pub zone: String,
     /// The cluster versions that its build supports. A founding node that has not registered yet counts as supporting
-    /// only the first one.
+    /// only the version that the cluster was founded with.
     #[n(4)]
     pub supported: SupportedVersions,
 }
@@ -440,6 +440,32 @@ pub struct JoiningReplica {
 }
 
 impl ShardInfo {
+    /// A formed shard whose replicas are at rest, and have the only ids that it has used.
+    #[must_use]
+    pub fn new(
+        shard: ShardId,
+        range: Option<RingRange>,
+        epoch: Epoch,
+        replicas: Vec<(ReplicaId, NodeId)>,
+    ) -> Self {
+        let newest = replicas.iter().map(|(replica, _)| replica.get()).max();
+        Self {
+            shard,
+            range,
+            epoch,
+            replicas,
+            next_replica_id: ReplicaId(newest.unwrap_or(0) + 1),
+            forming: None,
+            refilling: Vec::new(),
+            joining: None,
+            splitting: None,
+            chosen_leader: None,
+            repair: None,
+            leaving: None,
+            pinned_leader: None,
+        }
+    }
+
     /// The replica that this node hosts.
     #[must_use]
     pub fn replica_on(&self, node: NodeId) -> Option<ReplicaId> {

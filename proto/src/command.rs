@@ -1,7 +1,5 @@
 //! Commands: what a shard decides and records.
 
-mod from_gateway;
-
 use std::num::NonZeroU32;
 
 use minicbor::{Decode, Encode};
@@ -28,7 +26,7 @@ use crate::{
         BlockCards, ImportRegisterRows, SetRegisterRow,
         import::{AdvanceImport, ImportRows, SetGuards},
         scan::Scan,
-        statement::{CorrectRow, SetHold},
+        update::{CorrectRow, SetHold},
     },
     repair::{Refill, Reopen},
     ring::RingRange,
@@ -37,8 +35,6 @@ use crate::{
     site::{RevocationOrder, SiteProfile},
     stock::{AcceptStock, DeliveredRow, StockAdjustment, StockChange, StockChangeKind},
 };
-
-pub use from_gateway::GatewayCommand;
 
 /// Commands that are decided together at one instant: the payload of one log entry.
 #[derive(Clone, Debug, PartialEq, Encode, Decode)]
@@ -63,7 +59,7 @@ pub struct Command {
     pub body: CommandBody,
 }
 
-/// What a command does. Gateways send only those that are also a [`GatewayCommand`].
+/// What a command does.
 #[derive(Clone, Debug, PartialEq, Encode, Decode)]
 pub enum CommandBody {
     /// Decides a sale and records it.
@@ -541,6 +537,67 @@ pub struct DeliverStock {
     /// lost and is recorded again. `None`: there was none, or the cluster version is below 6.
     #[n(3)]
     pub repairs: Option<u64>,
+}
+
+impl CommandBody {
+    /// Whether a node takes this command from a gateway. Only nodes move ranges, programs and outbox rows between shards.
+    #[must_use]
+    pub const fn gateways_may_send(&self) -> bool {
+        match self {
+            Self::RecordSale(_)
+            | Self::RecordSlip(_)
+            | Self::VoidSale(_)
+            | Self::PutSites(_)
+            | Self::PutDevice(_)
+            | Self::Checkpoint { .. }
+            | Self::ChangeStock { .. }
+            | Self::SuspendSite { .. }
+            | Self::CountSession(_)
+            | Self::ForgetSessions { .. }
+            | Self::SetClockBack(_)
+            | Self::RevokeDevice(_)
+            | Self::AcceptDeviceSlips(_)
+            | Self::BlockKey { .. }
+            | Self::ReviewLargeSale(_)
+            | Self::RecordAction(_)
+            | Self::Restore(_)
+            | Self::CopyRecord(_)
+            | Self::UnlistSlip(_)
+            | Self::RecordLateSlip(_)
+            | Self::ReviewListedSlip(_)
+            | Self::Refill(_)
+            | Self::SettleSale(_)
+            | Self::SetRegisterRow(_)
+            | Self::ImportRegisterRows(_)
+            | Self::BlockCards(_)
+            | Self::AcceptStock(_)
+            | Self::RebuildRecord(_)
+            | Self::IssueCodes(_)
+            | Self::WithdrawCodes(_)
+            | Self::CorrectRow(_)
+            | Self::SetHold(_)
+            | Self::GiveGrant(_)
+            | Self::ImportRows(_)
+            | Self::ScanRegister(_)
+            | Self::AdvanceImport(_)
+            | Self::SetImportGuards(_)
+            | Self::SetFeed { .. }
+            | Self::CountDeskWork(_)
+            | Self::PortalCall(_) => true,
+            Self::PutProgram(_)
+            | Self::AdoptRange { .. }
+            | Self::DeliverStock(_)
+            | Self::AcknowledgeOutbox { .. }
+            | Self::FollowPeppers(_)
+            | Self::Split(_)
+            | Self::CountChecks(_)
+            | Self::Sweep { .. }
+            | Self::Reopen(_)
+            | Self::RewindOutbox { .. }
+            | Self::Freeze(_)
+            | Self::AcknowledgeInherited { .. } => false,
+        }
+    }
 }
 
 impl Batch {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use minicbor::{Decode, Encode};
 
 use crate::{
-    encoding::added_list,
+    encoding::added,
     ids::{GroundId, ProductId, ProgramId, RuleId, ShardId, SiteCode, SiteKey, SiteType},
     program::Program,
     ring::RingRange,
@@ -571,10 +571,10 @@ pub struct StockAudit {
     #[n(5)]
     pub range: Option<RingRange>,
     /// Parts of that range where a source's outbox was applied beyond its watermark, and up to which sequence number.
-    #[cbor(n(6), with = "added_list", has_nil)]
+    #[cbor(n(6), with = "added", has_nil)]
     pub watermarks_ahead: Vec<(ShardId, RingRange, u64)>,
     /// Rows that are still in the outboxes of the shards that were merged into it.
-    #[cbor(n(7), with = "added_list", has_nil)]
+    #[cbor(n(7), with = "added", has_nil)]
     pub inherited_rows: Vec<(ShardId, DeliveredRow)>,
 }
 

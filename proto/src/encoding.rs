@@ -80,44 +80,13 @@ pub fn sized_list<'b, Ctx, T: Decode<'b, Ctx>>(
     Ok(list)
 }
 
-/// For a list that was added to a stored type, as `#[cbor(with = "…", has_nil)]`. An empty list at the end is left out, so that
+/// For `#[cbor(with = "added", has_nil)]`: a field that was added to a stored type. At the end of a value, its default is left out, so that
 /// earlier builds can decode the value.
-pub mod added_list {
+pub mod added {
     use minicbor::{Decode, Decoder, Encode, Encoder, encode::Write};
 
-    /// Encodes the list.
+    /// Encodes the field.
     pub fn encode<Ctx, T: Encode<Ctx>, W: Write>(
-        list: &[T],
-        e: &mut Encoder<W>,
-        ctx: &mut Ctx,
-    ) -> Result<(), minicbor::encode::Error<W::Error>> {
-        list.encode(e, ctx)
-    }
-
-    /// Decodes the list.
-    pub fn decode<'b, Ctx, T: Decode<'b, Ctx>>(
-        d: &mut Decoder<'b>,
-        ctx: &mut Ctx,
-    ) -> Result<Vec<T>, minicbor::decode::Error> {
-        Vec::decode(d, ctx)
-    }
-
-    /// Whether it is left out.
-    pub const fn is_nil<T>(list: &[T]) -> bool {
-        list.is_empty()
-    }
-
-    /// The value of a list that was left out.
-    pub const fn nil<T>() -> Option<Vec<T>> {
-        Some(Vec::new())
-    }
-}
-
-/// For `#[cbor(with = "added", has_nil)]`: a field that earlier releases lack. At the end of a value, its default is left out.
-pub(crate) mod added {
-    use minicbor::{Decode, Decoder, Encode, Encoder, encode::Write};
-
-    pub(crate) fn encode<Ctx, T: Encode<Ctx>, W: Write>(
         value: &T,
         e: &mut Encoder<W>,
         ctx: &mut Ctx,
@@ -125,18 +94,21 @@ pub(crate) mod added {
         value.encode(e, ctx)
     }
 
-    pub(crate) fn decode<'b, Ctx, T: Decode<'b, Ctx>>(
+    /// Decodes the field.
+    pub fn decode<'b, Ctx, T: Decode<'b, Ctx>>(
         d: &mut Decoder<'b>,
         ctx: &mut Ctx,
     ) -> Result<T, minicbor::decode::Error> {
         T::decode(d, ctx)
     }
 
-    pub(crate) fn is_nil<T: Default + PartialEq>(value: &T) -> bool {
+    /// Whether the field is left out.
+    pub fn is_nil<T: Default + PartialEq>(value: &T) -> bool {
         *value == T::default()
     }
 
-    pub(crate) fn nil<T: Default>() -> Option<T> {
+    /// The value of a field that was left out.
+    pub fn nil<T: Default>() -> Option<T> {
         Some(T::default())
     }
 }

@@ -3,20 +3,24 @@
 use std::{collections::BTreeMap, fmt};
 
 use data_encoding::BASE64URL_NOPAD;
+use derive_more::Display;
 use minicbor::{Decode, Encode};
 use sha2::{Digest as _, Sha256};
 use uuid::{Builder, Uuid};
 
 use crate::{
-    encoding::{self, added_list},
+    encoding::{self, added},
     ids::{FoundingId, ShardId},
     stock::OutboxRow,
 };
 
 /// What the register says about a holder for the feed: a UUID that means something only to its author. No other form is
 /// accepted, so that no ID, name or telephone number is stored by mistake.
-#[derive(Clone, Copy, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, PartialEq, Eq, Encode, Decode, Display, derive_more::Debug)]
 #[cbor(transparent)]
+#[display("{}", Uuid::from_bytes(*_0))]
+// Only the first bytes, so that logs do not identify a holder.
+#[debug("{:02x}{:02x}…", _0[0], _0[1])]
 pub struct FeedReference(#[cbor(n(0), with = "minicbor::bytes")] [u8; 16]);
 
 /// Whether a shard writes its feed.
@@ -94,7 +98,7 @@ pub struct FeedPage {
     #[n(6)]
     pub predecessor: Option<ShardId>,
     /// All merged shards whose feeds it still has.
-    #[cbor(n(7), with = "added_list", has_nil)]
+    #[cbor(n(7), with = "added", has_nil)]
     pub predecessors: Vec<ShardId>,
 }
 
@@ -119,19 +123,6 @@ impl FeedReference {
     pub fn parse(text: &str) -> Option<Self> {
         let uuid: uuid::fmt::Hyphenated = text.parse().ok()?;
         Some(Self(uuid.into_uuid().into_bytes()))
-    }
-}
-
-impl fmt::Display for FeedReference {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        Uuid::from_bytes(self.0).hyphenated().fmt(f)
-    }
-}
-
-/// Only the first bytes, so that logs do not identify a holder.
-impl fmt::Debug for FeedReference {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:02x}{:02x}…", self.0[0], self.0[1])
     }
 }
 

@@ -4,6 +4,7 @@
 //! it only in the series that the site's record has for that till. A withdrawal raises the series, so it also stops codes that the
 //! record does not list: those of earlier releases, and those that a restore has forgotten. Series only rise.
 
+use derive_more::Constructor;
 use minicbor::{Decode, Encode};
 
 use crate::{
@@ -14,7 +15,6 @@ use crate::{
 
 /// What a site's record says about its enrolment codes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
 pub struct SiteCodes {
     /// The series of every till that has no higher one; 0 until all codes are withdrawn.
     #[n(0)]
@@ -25,8 +25,7 @@ pub struct SiteCodes {
 }
 
 /// The latest code of one till.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, Constructor)]
 pub struct TillCode {
     /// From 1.
     #[n(0)]
@@ -56,7 +55,6 @@ pub enum WantedTills {
 
 /// Notes codes for tills of a site. A till that has an open code keeps it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
 pub struct IssueCodes {
     /// The site.
     #[n(0)]
@@ -74,7 +72,6 @@ pub struct IssueCodes {
 
 /// Stops the codes of lower series. Withdrawals are idempotent, and their order does not matter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
 pub struct WithdrawCodes {
     /// The site. Nothing happens if it is unknown.
     #[n(0)]
@@ -89,7 +86,6 @@ pub struct WithdrawCodes {
 
 /// The result of [`IssueCodes`] at a site that exists.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
 pub struct IssuedCodes {
     /// Of the site.
     #[n(0)]
@@ -107,7 +103,6 @@ pub struct IssuedCodes {
 
 /// A device that has or had a certain key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
 pub struct KeyHolder {
     /// Its site.
     #[n(0)]
@@ -122,7 +117,6 @@ pub struct KeyHolder {
 
 /// How far a site is equipped.
 #[derive(Clone, Debug, PartialEq, Encode, Decode)]
-#[non_exhaustive]
 pub struct SiteFleet {
     /// Name and place.
     #[n(0)]
@@ -179,16 +173,6 @@ pub fn is_free(devices: &[Device], number: u16) -> bool {
 }
 
 impl TillCode {
-    /// See the fields.
-    #[must_use]
-    pub const fn new(number: u16, series: u64, last_day: i64) -> Self {
-        Self {
-            number,
-            series,
-            last_day,
-        }
-    }
-
     /// The first instant at which it is no longer valid, Unix milliseconds.
     #[must_use]
     pub const fn expires_ms(&self) -> i64 {

@@ -2,6 +2,7 @@
 //!
 //! A grant is the opposite of a sale. Its lines and one visit are added to every limit whose window contains its day.
 
+use derive_more::Constructor;
 use minicbor::{Decode, Encode};
 
 use crate::{
@@ -15,8 +16,7 @@ use crate::{
 };
 
 /// The command that gives a grant.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, Constructor)]
 pub struct GiveGrant {
     /// Identifies this grant; a repeated request gets the first answer again.
     #[n(0)]
@@ -37,7 +37,6 @@ pub struct GiveGrant {
 
 /// A grant, as a holder's record keeps it for as long as the sums of their sales.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
 pub struct Grant {
     /// The local day on which it was given.
     #[n(0)]
@@ -52,7 +51,6 @@ pub struct Grant {
 
 /// The request that has given a grant, and its answer.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
 pub struct GrantOrder {
     /// Identifies the request.
     #[n(0)]
@@ -73,7 +71,6 @@ pub struct GrantOrder {
 
 /// The result of a grant.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
 pub struct GrantOutcome {
     /// Why not; `None`: it was given.
     #[n(0)]
@@ -112,22 +109,6 @@ pub enum GrantRefusal {
 }
 
 impl GiveGrant {
-    /// The command with these fields.
-    #[must_use]
-    pub const fn new(
-        request_id: RequestId,
-        holder: HolderQuery,
-        lines: Vec<(ProductId, u32)>,
-        case_number: String,
-    ) -> Self {
-        Self {
-            request_id,
-            holder,
-            lines,
-            case_number,
-        }
-    }
-
     /// The order to store, with its time in Unix milliseconds and the steps that are left of each line.
     #[must_use]
     pub fn order(&self, decided_at_ms: i64, remaining: Vec<u32>) -> GrantOrder {

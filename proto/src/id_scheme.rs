@@ -4,6 +4,7 @@ mod defined;
 
 use std::str::FromStr;
 
+use derive_more::Display;
 use minicbor::{Decode, Encode};
 use thiserror::Error;
 
@@ -11,8 +12,9 @@ pub use defined::{CheckDigit, DefinedScheme, SchemeError, Shape};
 
 /// Who issued an ID, and therefore its format. A person has one ration for each ID, so a program accepts only schemes
 /// that give a person one ID.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, Display)]
 #[cbor(index_only)]
+#[display("{}", self.name())]
 pub enum IdScheme {
     /// The Korean resident registration number.
     #[n(1)]
@@ -53,12 +55,6 @@ impl IdScheme {
             Self::Voucher => "VOUCHER",
             Self::Defined => "a scheme of the program",
         }
-    }
-}
-
-impl std::fmt::Display for IdScheme {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str(self.name())
     }
 }
 

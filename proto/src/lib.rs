@@ -16,6 +16,10 @@
 //! Everything here is pure: no sockets, clocks or storage.
 
 #![forbid(unsafe_code)]
+#![expect(
+    clippy::redundant_field_names,
+    reason = "`derive_more::Constructor` writes them"
+)]
 
 pub mod activity;
 pub mod actor;

@@ -23,9 +23,6 @@ pub const TIME_MS_MAX: i64 = 221_845_392_000_000;
 /// Longest region name, bytes: 42 letters of an Indic script. It is stored with every sale.
 pub const REGION_BYTES_MAX: usize = 128;
 
-/// Longest region name that builds before the sixth cluster version can decode, bytes.
-pub(crate) const SHORT_REGION_BYTES_MAX: usize = 64;
-
 /// Suspensions of a site that are remembered, so that its slips are judged by the time of their sale. Few sites ever have two.
 pub const SUSPENSIONS_KEPT_MAX: usize = 8;
 

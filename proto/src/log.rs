@@ -1,7 +1,5 @@
 //! Committed entries of a shard's log, as an archive receives and stores them.
 
-use std::fmt;
-
 use minicbor::{Decode, Encode};
 
 use crate::{
@@ -71,7 +69,9 @@ pub struct LogEntry {
 }
 
 /// A [`Batch`](crate::command::Batch) as the log has it.
-#[derive(Clone, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, PartialEq, Eq, Encode, Decode, derive_more::Debug)]
+// Omits the content, which may be about a person.
+#[debug("LoggedBatch({} bytes)", bytes.len())]
 pub struct LoggedBatch {
     /// By which it is applied.
     #[n(0)]
@@ -79,13 +79,6 @@ pub struct LoggedBatch {
     /// Encoded, with version and checksum.
     #[cbor(n(1), with = "minicbor::bytes")]
     pub bytes: Vec<u8>,
-}
-
-/// Omits the content, which may be about a person.
-impl fmt::Debug for LoggedBatch {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "LoggedBatch({} bytes)", self.bytes.len())
-    }
 }
 
 /// Consecutive entries of one shard.

@@ -3,7 +3,7 @@
 use minicbor::{Decode, Encode};
 
 use crate::{
-    command::GatewayCommand,
+    command::CommandBody,
     ids::{CitizenKey, ProgramId},
     pepper::PepperName,
     sale::Sale,
@@ -34,7 +34,7 @@ pub enum Mending {
     Nothing,
     /// These commands add it, in this order. Each is idempotent.
     #[n(1)]
-    Steps(#[n(0)] Vec<GatewayCommand>),
+    Steps(#[n(0)] Vec<CommandBody>),
     /// It cannot be added now; the reason as a sentence that names no holder.
     #[n(2)]
     Blocked(#[n(0)] String),

@@ -4,12 +4,11 @@
 
 mod contract;
 
-use std::fmt;
-
+use derive_more::Display;
 use minicbor::{Decode, Encode};
 
 use crate::{
-    encoding::added_list,
+    encoding::added,
     ids::{NodeId, RingPosition, ShardId},
     merge::ShardMerge,
 };
@@ -47,10 +46,11 @@ pub struct Operation {
 }
 
 /// What an operation changes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, Display)]
 pub enum OperationKind {
     /// Moves everything that a node leads and has to other nodes. The node gets nothing new afterwards.
     #[n(0)]
+    #[display("drain node {node}")]
     DrainNode {
         /// The node.
         #[n(0)]
@@ -58,6 +58,7 @@ pub enum OperationKind {
     },
     /// Allows replicas on a drained node again.
     #[n(1)]
+    #[display("return node {node}")]
     ReturnNode {
         /// The node.
         #[n(0)]
@@ -65,6 +66,7 @@ pub enum OperationKind {
     },
     /// Removes a node without replicas from the cluster.
     #[n(2)]
+    #[display("remove node {node}")]
     RemoveNode {
         /// The node.
         #[n(0)]
@@ -75,6 +77,7 @@ pub enum OperationKind {
     MoveReplica(#[n(0)] ReplicaMove),
     /// Makes another node the leader of a shard.
     #[n(4)]
+    #[display("make node {to} the leader of shard {shard}")]
     TransferLeader {
         /// The shard.
         #[n(0)]
@@ -85,12 +88,15 @@ pub enum OperationKind {
     },
     /// Brings every shard to the placement goal, and gives every node its share of the replicas and leaders.
     #[n(5)]
-    Balance,
+    #[display("balance")]
+    Rebalance,
     /// Splits one shard.
     #[n(6)]
+    #[display("split shard {} at {:016x}", _0.shard, _0.at.get())]
     SplitShard(#[n(0)] ShardSplit),
     /// Splits the widest shard in the middle, until the cluster has this many data shards.
     #[n(7)]
+    #[display("split until there are {shards} shards")]
     SplitUntil {
         /// Data shards at the end.
         #[n(0)]
@@ -98,6 +104,7 @@ pub enum OperationKind {
     },
     /// Merges one shard with its narrower neighbour.
     #[n(8)]
+    #[display("merge shard {shard} with a neighbour")]
     MergeShard {
         /// The shard.
         #[n(0)]
@@ -105,6 +112,7 @@ pub enum OperationKind {
     },
     /// Merges neighbours until the cluster has this many data shards, as even as their boundaries allow.
     #[n(9)]
+    #[display("merge until there are {shards} shards")]
     MergeUntil {
         /// Data shards at the end.
         #[n(0)]
@@ -130,7 +138,7 @@ pub struct Plan {
     #[n(1)]
     pub splits: Vec<ShardSplit>,
     /// Shards to merge.
-    #[cbor(n(2), with = "added_list", has_nil)]
+    #[cbor(n(2), with = "added", has_nil)]
     pub merges: Vec<ShardMerge>,
 }
 
@@ -146,7 +154,8 @@ pub struct ShardSplit {
 }
 
 /// A replica that moves from one node to another. In a plan, it may also be added or removed.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, Display)]
+#[display("move shard {shard} from node {from} to node {to}")]
 pub struct ReplicaMove {
     /// The shard.
     #[n(0)]
@@ -182,32 +191,4 @@ pub enum OperationResult {
     /// It cannot be carried out any more. Gives the reason as a sentence.
     #[n(2)]
     Failed(#[n(0)] String),
-}
-
-impl fmt::Display for OperationKind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::DrainNode { node } => write!(f, "drain node {node}"),
-            Self::ReturnNode { node } => write!(f, "return node {node}"),
-            Self::RemoveNode { node } => write!(f, "remove node {node}"),
-            Self::MoveReplica(replica) => replica.fmt(f),
-            Self::TransferLeader { shard, to } => {
-                write!(f, "make node {to} the leader of shard {shard}")
-            }
-            Self::Balance => f.write_str("balance"),
-            Self::SplitShard(ShardSplit { shard, at }) => {
-                write!(f, "split shard {shard} at {:016x}", at.get())
-            }
-            Self::SplitUntil { shards } => write!(f, "split until there are {shards} shards"),
-            Self::MergeShard { shard } => write!(f, "merge shard {shard} with a neighbour"),
-            Self::MergeUntil { shards } => write!(f, "merge until there are {shards} shards"),
-        }
-    }
-}
-
-impl fmt::Display for ReplicaMove {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { shard, from, to } = self;
-        write!(f, "move shard {shard} from node {from} to node {to}")
-    }
 }

@@ -1,10 +1,11 @@
 //! Outcomes: how a shard answers commands. A denial and a refusal are answers like any other.
 
+use derive_more::TryInto;
 use minicbor::{Decode, Encode};
 
 use crate::{
     desk::DeskOutcome,
-    encoding::added_list,
+    encoding::added,
     fleet::IssuedCodes,
     grant::GrantOutcome,
     ids::{DeviceId, ProductId},
@@ -23,7 +24,7 @@ use crate::{
 };
 
 /// The result of one command.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, TryInto)]
 pub enum Outcome {
     /// Of a sale.
     #[n(0)]
@@ -179,7 +180,7 @@ pub struct VoidOutcome {
     pub repeated: bool,
     /// Every line of a sale under an extended program. `quantity` and `remaining` are steps of the first one, or, without
     /// lines, of the program's first product.
-    #[cbor(n(5), with = "added_list", has_nil)]
+    #[cbor(n(5), with = "added", has_nil)]
     pub lines: Vec<LineBalance>,
 }
 
@@ -388,59 +389,6 @@ impl CommandError {
         Self {
             kind,
             detail: detail.into(),
-        }
-    }
-}
-
-/// Converts an enum of answers into the value of one variant, or returns it unchanged if it is another variant.
-macro_rules! variants {
-    ($from:ident { $($variant:ident($type:ty),)* }) => {
-        $(impl TryFrom<$from> for $type {
-            type Error = $from;
-
-            fn try_from(answer: $from) -> Result<Self, $from> {
-                match answer {
-                    $from::$variant(value) => Ok(value),
-                    other => Err(other),
-                }
-            }
-        })*
-    };
-}
-
-pub(crate) use variants;
-
-variants!(Outcome {
-    Record(RecordOutcome),
-    Slip(SlipOutcome),
-    Void(VoidOutcome),
-    PutSites(PutSitesOutcome),
-    PutDevice(PutDeviceOutcome),
-    Stock(StockOutcome),
-    Session(SessionOutcome),
-    Clock(ClockOutcome),
-    Revocation(RevocationOutcome),
-    Copy(CopyOutcome),
-    Settle(SettleOutcome),
-    Grant(GrantOutcome),
-    Desk(DeskOutcome),
-    Portal(PortalOutcome),
-    RegisterRow(RowOutcome),
-    RegisterImport(ImportOutcome),
-    Codes(Option<IssuedCodes>),
-    RowEffects(RowEffects),
-    Scanned(Scanned),
-    Import(Box<Import>),
-    ImportGuards(Guards),
-});
-
-impl TryFrom<Outcome> for () {
-    type Error = Outcome;
-
-    fn try_from(outcome: Outcome) -> Result<Self, Outcome> {
-        match outcome {
-            Outcome::Done => Ok(()),
-            other => Err(other),
         }
     }
 }

@@ -1,8 +1,9 @@
 //! What the cluster knows of the pepper, the gateways' secret with which national IDs become keys
 //! (`docs/internals/adr/0012`).
 
-use std::{fmt, num::ParseIntError, str::FromStr};
+use std::{num::ParseIntError, str::FromStr};
 
+use derive_more::Display;
 use minicbor::{Decode, Encode};
 
 use crate::{ids::PepperEpoch, limits, program::Program};
@@ -33,8 +34,9 @@ pub struct PreviousPepper {
 }
 
 /// Names a pepper without revealing it. Written as 16 hexadecimal digits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, Display)]
 #[cbor(transparent)]
+#[display("{_0:016x}")]
 pub struct PepperName(#[n(0)] pub u64);
 
 impl Peppers {
@@ -104,11 +106,5 @@ impl FromStr for PepperName {
 
     fn from_str(text: &str) -> Result<Self, ParseIntError> {
         u64::from_str_radix(text, 16).map(Self)
-    }
-}
-
-impl fmt::Display for PepperName {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:016x}", self.0)
     }
 }

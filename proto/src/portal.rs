@@ -5,7 +5,7 @@ use minicbor::{Decode, Encode};
 use crate::{
     encoding::field,
     ids::{CitizenKey, ClassId, ProgramId},
-    register::{Entitlement, RegisterRow, statement::SchemeTag},
+    register::{Entitlement, RegisterRow, update::SchemeTag},
 };
 
 /// What an operator allows one portal to do in one program.

@@ -22,7 +22,7 @@ use jiff::{civil::Date, tz::TimeZone};
 use minicbor::{Decode, Decoder, Encode, Encoder, encode::Write};
 
 use crate::{
-    encoding::added_list,
+    encoding::added,
     id_scheme::{DefinedScheme, IdScheme},
     ids::{ClassId, ProductId, ProgramId, RuleId},
     limits,
@@ -94,19 +94,19 @@ pub struct ProgramDraft {
     #[n(11)]
     pub decimals: Option<Decimals>,
     /// The classes of holders, without [`ClassId::other`].
-    #[cbor(n(12), with = "added_list", has_nil)]
+    #[cbor(n(12), with = "added", has_nil)]
     pub classes: Vec<ClassId>,
     /// Further accepted schemes of IDs. Cards name them by their index.
-    #[cbor(n(13), with = "added_list", has_nil)]
+    #[cbor(n(13), with = "added", has_nil)]
     pub defined_schemes: Vec<DefinedScheme>,
     /// `None`: it has no cards.
     #[n(14)]
     pub cards: Option<CardUse>,
     /// Grounds that a clerk may state.
-    #[cbor(n(15), with = "added_list", has_nil)]
+    #[cbor(n(15), with = "added", has_nil)]
     pub exceptions: Vec<Exception>,
     /// The languages of pages, the default first.
-    #[cbor(n(16), with = "added_list", has_nil)]
+    #[cbor(n(16), with = "added", has_nil)]
     pub languages: Vec<Names>,
     /// A symbol for pages, such as an emoji.
     #[n(17)]

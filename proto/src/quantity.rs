@@ -6,8 +6,9 @@
 //! | an amount of a limit, a weight | an [`Amount`], in millionths |
 //! | what lines count towards an amount | [`Counted`], in millionths of millionths |
 
-use std::{fmt, str::FromStr};
+use std::str::FromStr;
 
+use derive_more::Display;
 use minicbor::{Decode, Decoder, Encode, decode};
 use thiserror::Error;
 
@@ -16,8 +17,12 @@ use crate::limits;
 const MILLION: u64 = 1_000_000;
 
 /// A number that is not negative, with at most 6 decimals.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(
+    Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, Display,
+)]
 #[cbor(transparent)]
+// Without zeros at the end: "12", "12.5".
+#[display("{}", decimal_text((*_0).into(), 6))]
 pub struct Amount(#[n(0)] u64);
 
 /// Digits after the point that the quantities of a product have: 0 to 3.
@@ -107,13 +112,6 @@ impl FromStr for Amount {
             return Err(QuantityError::TooLarge);
         }
         Ok(amount)
-    }
-}
-
-/// Without zeros at the end: "12", "12.5".
-impl fmt::Display for Amount {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&decimal_text(self.0.into(), 6))
     }
 }
 

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use derive_more::TryInto;
 use minicbor::{Decode, Encode, bytes::ByteArray};
 
 use crate::{
@@ -12,12 +13,12 @@ use crate::{
     command::RecordSlip,
     counts::{DayCounts, DayKey, ShadowRow},
     desk::DeskDay,
-    encoding::{added_list, field},
+    encoding::{added, field},
     feed::FeedPage,
     fleet::{KeyHolder, SiteCodes, SiteFleet},
     ids::{CitizenKey, DeviceId, ProgramId, RequestId, ShardId, SiteCode},
     log::{EntryId, LogRun},
-    outcome::{CommandError, variants},
+    outcome::CommandError,
     program::Program,
     register::{
         HolderAnswer,
@@ -331,7 +332,7 @@ pub struct Page<T> {
 }
 
 /// The answer to a [`Query`].
-#[derive(Clone, Debug, PartialEq, Encode, Decode)]
+#[derive(Clone, Debug, PartialEq, Encode, Decode, TryInto)]
 pub enum Answer {
     /// Whether this sale may be made now.
     #[n(0)]
@@ -441,7 +442,7 @@ pub struct DeviceAnswer {
     #[n(4)]
     pub slips_until_ms: Option<i64>,
     /// See [`SiteRecord::suspensions`](crate::site::SiteRecord::suspensions).
-    #[cbor(n(5), with = "added_list", has_nil)]
+    #[cbor(n(5), with = "added", has_nil)]
     pub suspensions: Vec<Window>,
 }
 
@@ -465,45 +466,4 @@ pub struct StockAnswer {
     /// The shard's time, Unix milliseconds: decides what "today" means at the site.
     #[n(1)]
     pub now_ms: i64,
-}
-
-variants!(Answer {
-    AwaitedSlips(Page<RecordSlip>),
-    Check(Verdict),
-    Sales(Page<Sale>),
-    Device(DeviceAnswer),
-    Daily(Page<(DayKey, DayCounts)>),
-    Shadow(Vec<ShadowRow>),
-    ProgramVersion(Option<Program>),
-    Stock(StockAnswer),
-    SiteSales(Page<ListedSale>),
-    OverQuota(Page<(Option<SiteProfile>, ListedSale)>),
-    Devices(DevicesAnswer),
-    KeyBlocked(bool),
-    Audit(Vec<AuditEntry>),
-    FrozenRecord(Page<StoredRow>),
-    Log(Option<LogRun>),
-    Holder(HolderAnswer),
-    Balance(BalanceAnswer),
-    SetAside(Page<SetAsideRecord>),
-    KeyHolders(Page<KeyHolder>),
-    Fleet(Page<SiteFleet>),
-    RowEffects(RowEffects),
-    Scanned(Scanned),
-    Imports(Imports),
-    Statements(Page<StockStatement>),
-    Feed(FeedPage),
-    Unsettled(Page<UnsettledSale>),
-    DeskDays(Page<DeskDay>),
-});
-
-impl TryFrom<Answer> for () {
-    type Error = Answer;
-
-    fn try_from(answer: Answer) -> Result<Self, Answer> {
-        match answer {
-            Answer::LogPosition => Ok(()),
-            other => Err(other),
-        }
-    }
 }

@@ -10,11 +10,11 @@ pub const LARGE_PROBE_BYTES: usize = 9_500;
 /// How often a connection between two servers gets one after its first. That takes 19 kbit/s.
 pub const LARGE_PROBE_INTERVAL: Duration = Duration::from_secs(4);
 
-/// No cluster has this shard. A query for it is a probe, which the node sends back as the answer. Nodes of 1.1.0 refuse it.
+/// No cluster has this shard. A query for it is a probe, which the node sends back as the answer.
 pub const PROBE_SHARD: ShardId = ShardId(u32::MAX);
 
 /// A header of a request. A gateway that reaches no majority of the system shard's nodes rejects the call before it does anything. It
-/// answers a health check with the next two headers. Gateways of 1.1.0 ignore it.
+/// answers a health check with the next two headers.
 pub const NEEDS_MAJORITY_HEADER: &str = "quorate-needs-majority";
 
 /// `true` or `false`: whether the gateway reaches that majority. That rejection has it too.

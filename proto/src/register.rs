@@ -6,12 +6,13 @@ pub mod import;
 #[doc(hidden)]
 pub mod scan;
 #[doc(hidden)]
-pub mod statement;
+pub mod update;
 
 mod additions;
 mod digest;
 mod permit;
 
+use derive_more::Constructor;
 use jiff::civil::Date;
 use minicbor::{Decode, Encode};
 
@@ -48,8 +49,7 @@ pub struct RegisterRow {
 }
 
 /// An operator's order that a holder gets nothing, or the end of such an order.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, Constructor)]
 pub struct Hold {
     /// False: the holder was released.
     #[n(0)]
@@ -229,17 +229,6 @@ impl RegisterRow {
     }
 }
 
-impl Hold {
-    /// An order of this instant, Unix milliseconds.
-    #[must_use]
-    pub const fn new(is_held: bool, ordered_ms: i64) -> Self {
-        Self {
-            is_held,
-            ordered_ms,
-        }
-    }
-}
-
 impl Default for Entitlement {
     fn default() -> Self {
         Self {
@@ -294,10 +283,7 @@ impl Entitlement {
             members,
             until,
             then,
-            from: None,
-            reference: None,
-            site: None,
-            next: None,
+            ..Self::default()
         })
     }
 }

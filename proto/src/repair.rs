@@ -8,7 +8,7 @@ use minicbor::{Decode, Encode, bytes::ByteVec};
 use crate::{
     audit::OperatorAction,
     backup::StoredRow,
-    encoding::added_list,
+    encoding::added,
     ids::{Epoch, NodeId, ReplicaId, ShardId},
     limits,
     ring::RingRange,
@@ -131,7 +131,7 @@ pub struct Refill {
     #[n(2)]
     pub facts: Option<ByteVec>,
     /// The merged shards to which some of the rows belong.
-    #[cbor(n(3), with = "added_list", has_nil)]
+    #[cbor(n(3), with = "added", has_nil)]
     pub predecessors: Vec<ShardId>,
 }
 
@@ -151,7 +151,7 @@ pub struct Inventory {
     #[n(3)]
     pub replicas: Vec<HeldReplica>,
     /// Its replicas that have had a message from their leader in the last seconds, and the leader's node.
-    #[cbor(n(4), with = "added_list", has_nil)]
+    #[cbor(n(4), with = "added", has_nil)]
     pub followers: Vec<(ShardId, ReplicaId, NodeId)>,
 }
 

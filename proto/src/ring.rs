@@ -1,14 +1,14 @@
 //! Ranges of the 64-bit hash ring.
 
-use std::fmt;
-
+use derive_more::Display;
 use minicbor::{Decode, Encode};
 
 use crate::ids::RingPosition;
 
 /// A contiguous range of ring positions. Both ends are inclusive, so that one range can cover the whole ring.
 /// Invariant: `first <= last`; a range never wraps around.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Display)]
+#[display("{:016x}-{:016x}", first.0, last.0)]
 pub struct RingRange {
     #[n(0)]
     first: RingPosition,
@@ -115,12 +115,6 @@ impl<'b, C> Decode<'b, C> for RingRange {
         let [first, last] = <[RingPosition; 2]>::decode(d, ctx)?;
         Self::new(first, last)
             .ok_or_else(|| minicbor::decode::Error::message("the range ends before it starts"))
-    }
-}
-
-impl fmt::Display for RingRange {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:016x}-{:016x}", self.first.0, self.last.0)
     }
 }
 

@@ -10,7 +10,7 @@ use minicbor::{Decode, Encode};
 
 use crate::{
     closed_enum::closed_enum,
-    encoding::{added_list, field},
+    encoding::{added, field},
     id_scheme::IdScheme,
     ids::{CitizenKey, GroundId, ProductId, ProgramId, RequestId, RuleId, SiteCode, SiteType},
     limits,
@@ -335,7 +335,7 @@ pub struct VoidAttempt {
     #[n(4)]
     pub refused: Option<VoidRefusal>,
     /// As `remaining`, for each further line.
-    #[cbor(n(5), with = "added_list", has_nil)]
+    #[cbor(n(5), with = "added", has_nil)]
     pub more_remaining: Vec<u32>,
 }
 

@@ -1,13 +1,13 @@
 //! Records that contradict themselves. Every replica finds the same contradiction, so the shard sets the record aside and serves
 //! all other holders, until an operator rebuilds it.
 
+use derive_more::Constructor;
 use minicbor::{Decode, Encode};
 
 use crate::ids::{CitizenKey, ProgramId};
 
 /// Names the record of one holder in one program, under any pepper.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, Constructor)]
 pub struct RecordName {
     /// The holder.
     #[n(0)]
@@ -18,8 +18,7 @@ pub struct RecordName {
 }
 
 /// A record that was set aside.
-#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, Constructor)]
 pub struct SetAsideRecord {
     /// Which one.
     #[n(0)]
@@ -30,24 +29,4 @@ pub struct SetAsideRecord {
     /// The contradiction. It names no holder and no sale.
     #[n(2)]
     pub why: String,
-}
-
-impl RecordName {
-    /// See the fields.
-    #[must_use]
-    pub const fn new(citizen: CitizenKey, program: ProgramId) -> Self {
-        Self { citizen, program }
-    }
-}
-
-impl SetAsideRecord {
-    /// See the fields.
-    #[must_use]
-    pub const fn new(name: RecordName, since_ms: i64, why: String) -> Self {
-        Self {
-            name,
-            since_ms,
-            why,
-        }
-    }
 }

@@ -1,11 +1,10 @@
 //! Sites and their devices.
 
-use std::fmt;
-
+use derive_more::Display;
 use minicbor::{Decode, Encode};
 
 use crate::{
-    encoding::{added_list, field},
+    encoding::{added, field},
     fleet::SiteCodes,
     ids::{DeviceId, ProductId, RingPosition, SiteCode, SiteType, text::Inline},
     limits,
@@ -101,7 +100,7 @@ pub struct SiteRecord {
     pub closed: bool,
     /// When it was suspended, oldest first: the last [`limits::SUSPENSIONS_KEPT_MAX`] that began or ended under cluster
     /// version 6 or later. One that lasts ends at `i64::MAX`.
-    #[cbor(n(6), with = "added_list", has_nil)]
+    #[cbor(n(6), with = "added", has_nil)]
     pub suspensions: Vec<Window>,
     /// `None`: no enrolment code was issued or withdrawn under cluster version 6 or later.
     #[n(7)]
@@ -238,8 +237,12 @@ pub struct SiteState {
 }
 
 /// Province or metropolitan city; empty where it is not known. Held inline: it is part of every sale.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode)]
+#[derive(
+    Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Display, derive_more::Debug,
+)]
 #[cbor(transparent)]
+#[display("{}", self.as_str())]
+#[debug("{:?}", self.as_str())]
 pub struct Region(#[n(0)] Inline<{ limits::REGION_BYTES_MAX }>);
 
 impl Region {
@@ -254,24 +257,6 @@ impl Region {
     #[must_use]
     pub fn as_str(&self) -> &str {
         self.0.as_str()
-    }
-
-    /// Whether the name has more than 64 bytes, which needs the sixth cluster version.
-    #[must_use]
-    pub fn is_long(&self) -> bool {
-        self.as_str().len() > limits::SHORT_REGION_BYTES_MAX
-    }
-}
-
-impl fmt::Display for Region {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.as_str())
-    }
-}
-
-impl fmt::Debug for Region {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:?}", self.as_str())
     }
 }
 

@@ -1,5 +1,6 @@
 //! The stock of sites: received goods, sales, and changes made by the site.
 
+use derive_more::Constructor;
 use minicbor::{Decode, Encode};
 
 use crate::{
@@ -55,8 +56,7 @@ pub struct StockRecord {
 }
 
 /// What a site has counted, less what the holders' records have. A repair that loses sales leaves such a difference.
-#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode, Constructor)]
 pub struct StockOffset {
     /// Of [`StockRecord::sold`].
     #[n(0)]
@@ -66,17 +66,8 @@ pub struct StockOffset {
     pub voided: i64,
 }
 
-impl StockOffset {
-    /// See the fields.
-    #[must_use]
-    pub const fn new(sold: i64, voided: i64) -> Self {
-        Self { sold, voided }
-    }
-}
-
 /// Accepts the difference between a site's stock and the holders' records. The stock stays as it is. Idempotent.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, Constructor)]
 pub struct AcceptStock {
     /// The site.
     #[n(0)]
@@ -87,18 +78,6 @@ pub struct AcceptStock {
     /// The whole difference, including any that was accepted before.
     #[n(2)]
     pub offset: StockOffset,
-}
-
-impl AcceptStock {
-    /// See the fields.
-    #[must_use]
-    pub const fn new(site: SiteKey, product: ProductId, offset: StockOffset) -> Self {
-        Self {
-            site,
-            product,
-            offset,
-        }
-    }
 }
 
 impl StockRecord {
@@ -317,7 +296,6 @@ pub struct SiteSale {
 
 /// What reports say of a line of a sale with flags, beside its excess.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
 pub struct LineFlag {
     /// See [`Flags::changes`](crate::sale::Flags::changes).
     #[n(0)]

@@ -1,17 +1,18 @@
 //! What a cluster remembers of the changes to its keys, certificates and revocations, so that it notices a server with older ones.
 
-use std::{fmt, str::FromStr};
+use std::str::FromStr;
 
+use derive_more::{Constructor, Display};
 use minicbor::{Decode, Encode};
 
 /// Names one change in a cluster's directory. It is drawn at random, and written as 16 hexadecimal digits.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, Constructor, Display)]
 #[cbor(transparent)]
+#[display("{_0:016x}")]
 pub struct ChangeId(#[n(0)] u64);
 
 /// The newest changes that any gateway has had.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode, Constructor)]
 pub struct TrustMark {
     /// The last change of any kind. Every gateway needs it.
     #[n(0)]
@@ -19,31 +20,6 @@ pub struct TrustMark {
     /// The last change of the authorities. Nodes need only this one, because they have no shared keys and accept no operators.
     #[n(1)]
     pub of_authorities: Option<ChangeId>,
-}
-
-impl ChangeId {
-    /// The id with these bits.
-    #[must_use]
-    pub const fn new(bits: u64) -> Self {
-        Self(bits)
-    }
-}
-
-impl TrustMark {
-    /// A mark with these fields.
-    #[must_use]
-    pub const fn new(last: ChangeId, of_authorities: Option<ChangeId>) -> Self {
-        Self {
-            last,
-            of_authorities,
-        }
-    }
-}
-
-impl fmt::Display for ChangeId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:016x}", self.0)
-    }
 }
 
 impl FromStr for ChangeId {

@@ -7,7 +7,7 @@ use thiserror::Error;
 
 use crate::ids::ClusterVersion;
 
-/// The cluster versions that a build supports. A node announces them whenever it starts.
+/// The cluster versions at which a build proposes and serves. A node announces them whenever it starts.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Encode, Decode)]
 pub struct SupportedVersions {
     /// The earliest.
@@ -25,6 +25,15 @@ impl SupportedVersions {
         Self {
             first: version,
             last: version,
+        }
+    }
+
+    /// The versions whose log entries and rows such a build reads: these and all earlier ones.
+    #[must_use]
+    pub const fn replayed(self) -> Self {
+        Self {
+            first: ClusterVersion::FIRST,
+            ..self
         }
     }
 

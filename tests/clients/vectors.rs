@@ -192,7 +192,14 @@ fn slips_are_written_as_in_the_vectors() {
             device: text(&slip["device_id"]).parse().unwrap(),
             key: device_key(&vectors),
         };
-        let written = SignedSlip::write(&paper, &identity, secret.public(), &sealing_env(person));
+        let written = SignedSlip::write_lines(
+            &paper,
+            &[],
+            None,
+            &identity,
+            secret.public(),
+            &sealing_env(person),
+        );
         let written = written.unwrap().message().clone();
         let note = &case["note"];
         assert_eq!(written.sealing_key_id, slip["sealing_key_id"], "{note}");
@@ -219,7 +226,12 @@ fn lines_of_a_paper_list_get_the_request_ids_of_the_vectors() {
             quantity: case["quantity"].as_u64().unwrap().try_into().unwrap(),
             proxy_ground: text(&case["proxy_ground"]).parse().ok(),
         };
-        let derived = key.line_request_id(&line, case["nth"].as_u64().unwrap());
+        let derived = key.extended_line_request_id(
+            &line,
+            quorate_client::Amount::whole(line.quantity),
+            None,
+            case["nth"].as_u64().unwrap(),
+        );
         assert_eq!(derived, request_id(case), "{}", case["note"]);
     }
 }

@@ -8,21 +8,24 @@ use std::{
 
 use anyhow::ensure;
 use jiff::Timestamp;
-use quorate_check::{
-    AnyHistory,
-    history::{Call, Reply},
-};
+use quorate_check::history::{Call, History, Outcome};
 use quorate_harness::{
     archive::{Archiver, complete_until_ms},
     cli::Cli,
-    cluster::{Cluster, ClusterOptions, Process},
+    cluster::{Cluster, Process},
     pepper,
     shelves::Shelves,
     with_cluster,
     workload::{Workload, WorkloadOptions},
 };
+use serde_json::json;
 
-use crate::{PROGRAM, backup::purchases};
+use crate::{
+    backup::purchases,
+    checks::{Fields as _, Text as _, ensure_gaps},
+    commands::Commands as _,
+    setup::{kill_nodes, with_nodes, with_shards},
+};
 
 const SALES: u64 = 100;
 const TIME_MAX: Duration = Duration::from_secs(90);
@@ -31,29 +34,28 @@ const TIME_MAX: Duration = Duration::from_secs(90);
 /// the missing sales were decided.
 pub(crate) async fn compare(
     cluster: &Cluster,
-    history: &AnyHistory,
+    history: &History,
     (from_ms, to_ms): (i64, i64),
 ) -> anyhow::Result<Vec<i64>> {
-    let AnyHistory::Plain(history) = history else {
-        anyhow::bail!("the program takes lines");
-    };
-    let people: BTreeSet<_> = history.records.iter().map(|it| it.citizen).collect();
+    let people: BTreeSet<_> = history.records.iter().map(|it| it.holder).collect();
     let stored = purchases(cluster, people).await?.into_values().flatten();
     let is_voided: BTreeMap<_, _> = stored
         .map(|it| (it.request_id, it.voided_at.is_some()))
         .collect();
     let mut missing = BTreeMap::new();
     for record in &history.records {
-        let (is_there, at_ms) = match (record.call, &record.reply) {
-            (Call::Sell { request, .. }, Reply::Verdict(it)) if it.denied.is_none() => {
+        let Some(at_ms) = record.reply.answer().and_then(|answer| answer.decided_ms) else {
+            continue;
+        };
+        let is_there = match (&record.call, record.reply.outcome()) {
+            (Call::Sell { request, .. }, Some(Outcome::Granted)) => {
                 let is_there = is_voided.contains_key(&request.to_string());
-                missing.extend((!is_there).then_some((request, it.decided_ms)));
-                (is_there, it.decided_ms)
+                missing.extend((!is_there).then_some((request, at_ms)));
+                is_there
             }
-            (Call::Void { sale, .. }, Reply::Voided(it)) if it.refused.is_none() => (
-                is_voided.get(&sale.to_string()) == Some(&true),
-                it.decided_ms,
-            ),
+            (Call::Void { sale, .. }, Some(Outcome::Voided)) if record.site.is_some() => {
+                is_voided.get(&sale.to_string()) == Some(&true)
+            }
             _ => continue,
         };
         ensure!(is_there || at_ms > from_ms, "missing: {record:?}");
@@ -64,12 +66,7 @@ pub(crate) async fn compare(
 
 #[test]
 fn a_destroyed_cluster_is_restored_to_an_instant_between_two_splits_and_to_its_end() {
-    let options = ClusterOptions {
-        nodes: 4,
-        shards: 2,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_nodes(4, 2), async |cluster| {
         Shelves::stock_up(cluster).await?;
         let workload = Workload::start(cluster, WorkloadOptions::with_slips(34))?;
         workload.await_grants(SALES, TIME_MAX).await?;
@@ -78,8 +75,7 @@ fn a_destroyed_cluster_is_restored_to_an_instant_between_two_splits_and_to_its_e
         let servers = [&cluster.nodes[0], &cluster.gateways[0], &archiver.process];
         each_logs_its_build(servers, &cli)?;
         let operate = async |arguments: &str| {
-            let arguments = format!("admin {arguments} --watch");
-            cli.run(0, &arguments.split(' ').collect::<Vec<_>>())?;
+            cli.ok(&format!("admin {arguments} --watch"))?;
             workload.await_grants(SALES, TIME_MAX).await
         };
         operate("shard split --until 3").await?;
@@ -95,9 +91,7 @@ fn a_destroyed_cluster_is_restored_to_an_instant_between_two_splits_and_to_its_e
 
         archiver.process.kill();
         let destroyed_ms = cluster.env.unix_ms();
-        for node in 1..=4 {
-            cluster.node(node).kill();
-        }
+        kill_nodes(cluster, &[1, 2, 3, 4]);
         let history = workload.abandon();
         (1..=4).try_for_each(|node| cluster.wipe(node))?;
 
@@ -113,8 +107,8 @@ fn a_destroyed_cluster_is_restored_to_an_instant_between_two_splits_and_to_its_e
             "{} sales are missing, of the last {lost_ms:?} ms: {restored}",
             missing.len()
         );
-        let peppers = successor.cli().run(0, &["admin", "pepper", "status"])?;
-        ensure!(peppers["epoch"] == 2, "{peppers}");
+        let peppers = successor.ok("admin pepper status")?;
+        peppers.has(json!({"epoch": 2}))?;
         drop(successor);
 
         let successor = cluster.successor(7).await?;
@@ -125,24 +119,16 @@ fn a_destroyed_cluster_is_restored_to_an_instant_between_two_splits_and_to_its_e
         ensure!(!missing.is_empty(), "nothing was sold after the instant");
 
         let later = Timestamp::from_millisecond(cluster.env.unix_ms())?.to_string();
-        let refused = cli.error(
-            2,
-            &archiver
-                .archive
-                .arguments(&["restore", "--dry-run", "--to", &later]),
-        )?;
-        ensure!(refused.contains("is complete only until"), "{refused}");
+        let restore = ["restore", "--dry-run", "--to", &later];
+        let refused = cli.error(2, &archiver.archive.arguments(&restore))?;
+        refused.says("is complete only until")?;
         Ok(())
     });
 }
 
 #[test]
 fn the_log_goes_on_without_a_gap_after_an_outage_of_the_store_or_the_gateway() {
-    let options = ClusterOptions {
-        shards: 2,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_shards(2), async |cluster| {
         let mut archiver = Archiver::start(cluster).await?;
         let (place, away) = (cluster.path("backups"), cluster.path("away"));
         archiver.process.freeze()?;
@@ -168,11 +154,7 @@ fn the_log_goes_on_without_a_gap_after_an_outage_of_the_store_or_the_gateway() {
         archiver.process.thaw()?;
 
         archiver.await_current(cluster).await?;
-        ensure!(
-            archiver.counter("gaps") == 0.0,
-            "{}",
-            archiver.process.log()
-        );
+        ensure_gaps(&archiver, 0.0)?;
         archiver.process.stop(&env).await?;
 
         // A deleted segment is a gap.
@@ -180,17 +162,11 @@ fn the_log_goes_on_without_a_gap_after_an_outage_of_the_store_or_the_gateway() {
         let mut segments = segments.collect::<anyhow::Result<Vec<_>>>()?;
         segments.sort();
         fs::remove_file(&segments[segments.len() - 2])?;
-        let refused = cluster
-            .cli()
-            .error(6, &archiver.archive.arguments(&["restore", "--dry-run"]))?;
-        ensure!(refused.contains("is missing"), "{refused}");
+        let restore = archiver.archive.arguments(&["restore", "--dry-run"]);
+        cluster.cli().error(6, &restore)?.says("is missing")?;
         archiver.process.start(&[])?;
         archiver.await_current(cluster).await?;
-        ensure!(
-            archiver.counter("gaps") == 1.0,
-            "{}",
-            archiver.process.log()
-        );
+        ensure_gaps(&archiver, 1.0)?;
         archiver.process.stop(&env).await?;
 
         let successor = cluster.successor(1).await?;
@@ -208,7 +184,7 @@ fn the_log_goes_on_without_a_gap_after_an_outage_of_the_store_or_the_gateway() {
 }
 
 fn each_logs_its_build(servers: [&Process; 3], cli: &Cli) -> anyhow::Result<()> {
-    let build = cli.run(0, &["version"])?;
+    let build = cli.ok("version")?;
     let mut line = format!("build version={}", build["version"]);
     if build["commit"].is_string() {
         line += &format!(" commit={}", build["commit"]);

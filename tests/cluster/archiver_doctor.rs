@@ -1,16 +1,11 @@
 //! `quorate doctor` on the configuration of an archiver, with a directory and with a bucket.
 
-use std::{
-    fs::{self, Permissions},
-    os::unix::fs::{PermissionsExt as _, chown},
-    path::Path,
-    process::Command,
-};
+use std::{fs, os::unix::fs::chown, path::Path, process::Command};
 
 use anyhow::{Context as _, ensure};
 use quorate_harness::{
     archive::{Archive, Archiver},
-    cluster::{Cluster, ClusterOptions},
+    cluster::Cluster,
     with_cluster,
 };
 use quorate_link::{Operator, OperatorRole, Role};
@@ -23,7 +18,9 @@ use crate::{
         self, BucketServer,
         front::{Fault, Front},
     },
-    diagnosis::user,
+    commands::{path_in, saved, with_context},
+    diagnosis::{findings, user},
+    setup::{with_shards, write_secret},
 };
 
 /// Fails unless the doctor ends with `code`, and has all `words` in its findings, each of which reads `check verdict: detail`.
@@ -34,10 +31,7 @@ fn expect_as(user: &str, config: &Path, code: i32, words: &[&str]) -> anyhow::Re
     doctor.args(["--output=json", "doctor", "--user", user, "--config"]);
     let output = doctor.arg(config).output()?;
     let report: Value = serde_json::from_slice(&output.stdout)?;
-    let findings = report["processes"][0]["findings"].as_array();
-    let line = |it: &Value| format!("{} {}: {}\n", it["check"], it["verdict"], it["detail"]);
-    let found: String = findings.context("no findings")?.iter().map(line).collect();
-    let found = found.replace('"', "");
+    let found = findings(&report);
     let has_all = words.iter().all(|it| found.contains(it));
     ensure!(
         has_all && output.status.code() == Some(code),
@@ -50,22 +44,11 @@ fn expect(config: &Path, code: i32, words: &[&str]) -> anyhow::Result<()> {
     expect_as(&user()?, config, code, words)
 }
 
-fn write_secret(path: &Path, content: impl AsRef<[u8]>) -> anyhow::Result<()> {
-    fs::write(path, content)?;
-    Ok(fs::set_permissions(path, Permissions::from_mode(0o600))?)
-}
-
 #[test]
 fn the_doctor_checks_an_archiver_and_leaves_nothing_in_its_place() {
-    let options = ClusterOptions {
-        shards: 2,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
-        let (config, place) = (
-            cluster.path("archiver/archiver.toml"),
-            cluster.path("backups"),
-        );
+    with_cluster(with_shards(2), async |cluster| {
+        let config = cluster.path("archiver/archiver.toml");
+        let place = cluster.path("backups");
         Archive::new(cluster)?;
         cluster.archiver("backups", "backup-key")?;
         expect(&config, 0, &["no backup yet", "written, read and deleted"])?;
@@ -96,17 +79,17 @@ fn the_doctor_checks_an_archiver_and_leaves_nothing_in_its_place() {
 }
 
 fn mistakes(cluster: &Cluster) -> anyhow::Result<()> {
-    write_secret(&cluster.path("other-key"), "11".repeat(32))?;
+    write_secret(cluster.path("other-key"), "11".repeat(32))?;
     let auditor = cluster.material(&Role::Operator(Operator {
         name: "auditor".to_owned(),
         roles: [OperatorRole::Auditor].into(),
     }))?;
     fs::write(cluster.path("auditor.pem"), &auditor.cert_pem)?;
-    write_secret(&cluster.path("auditor.key"), &*auditor.key_pem)?;
-    let mut context: toml::Table = fs::read_to_string(cluster.context())?.parse()?;
-    context["operator"]["cert"] = "auditor.pem".into();
-    context["operator"]["key"] = "auditor.key".into();
-    fs::write(cluster.path("auditor.toml"), context.to_string())?;
+    write_secret(cluster.path("auditor.key"), &*auditor.key_pem)?;
+    with_context(cluster, "auditor.toml", |context| {
+        context["operator"]["cert"] = "auditor.pem".into();
+        context["operator"]["key"] = "auditor.key".into();
+    })?;
 
     let sound = fs::read_to_string(cluster.path("archiver/archiver.toml"))?;
     let wrong = cluster.path("archiver/wrong.toml");
@@ -125,7 +108,7 @@ fn mistakes(cluster: &Cluster) -> anyhow::Result<()> {
         fs::write(&wrong, sound.replacen(right, instead, 1))?;
         expect(&wrong, 6, &[words])?;
     }
-    let place = cluster.path("backups").display().to_string();
+    let place = path_in(cluster, "backups");
     fs::write(&wrong, sound.replacen(&place, "/no-such-mount/archive", 1))?;
     expect(&wrong, 6, &["root file system"])
 }
@@ -133,29 +116,18 @@ fn mistakes(cluster: &Cluster) -> anyhow::Result<()> {
 fn in_a_bucket(cluster: &Cluster) -> anyhow::Result<()> {
     let store = BucketServer::start()?;
     let front = Front::start(store.address)?;
-    let (config, authority) = (
-        cluster.path("archiver/bucket.toml"),
-        cluster.path("store.pem"),
-    );
+    let config = cluster.path("archiver/bucket.toml");
     let sound = fs::read_to_string(cluster.path("archiver/archiver.toml"))?;
-    let sound = sound.replacen(
-        &cluster.path("backups").display().to_string(),
-        &store.url(),
-        1,
-    );
+    let sound = sound.replacen(&path_in(cluster, "backups"), &store.url(), 1);
     fs::write(&config, &sound)?;
     expect(&config, 6, &["there are no credentials"])?;
 
-    fs::write(&authority, &front.authority)?;
+    let authority = saved(cluster, "store.pem", &front.authority)?;
     let mut variables = bucket::variables(&front.endpoint);
-    variables.push(("AWS_CA_BUNDLE".to_owned(), authority.display().to_string()));
-    let lines = variables
-        .iter()
-        .map(|(name, it)| format!("{name}=\"{it}\"\n"));
-    write_secret(
-        &cluster.path("archiver/archiver.env"),
-        lines.collect::<String>(),
-    )?;
+    variables.push(("AWS_CA_BUNDLE".to_owned(), authority));
+    let line = |(name, value): &(String, String)| format!("{name}=\"{value}\"\n");
+    let lines = String::from_iter(variables.iter().map(line));
+    write_secret(cluster.path("archiver/archiver.env"), lines)?;
     expect(&config, 0, &["written, read and deleted"])?;
     front.state().lasting = Some((["PUT ", ""], Fault::Forbidden("AccessDenied")));
     expect(&config, 6, &["place failed: cannot write"])?;
@@ -186,9 +158,9 @@ fn the_doctor_names_a_file_that_the_archivers_user_cannot_read() -> anyhow::Resu
     let path = |name: &str| dir.path().join(name);
     fs::create_dir_all(path("archive/log"))?;
     let config = "place = 'archive'\nkey = 'key'\ncontext = 'none'\n";
-    write_secret(&path("archiver.toml"), config)?;
-    write_secret(&path("key"), "11".repeat(32))?;
-    write_secret(&path("archive/log/of-root"), "")?;
+    write_secret(path("archiver.toml"), config)?;
+    write_secret(path("key"), "11".repeat(32))?;
+    write_secret(path("archive/log/of-root"), "")?;
     for name in ["", "archiver.toml", "archive", "archive/log"] {
         chown(path(name), nobody, None)?;
     }

@@ -24,8 +24,15 @@ use quorate_proto::{
     },
     v1::{GetStockRequest, ProductStock, Purchase},
 };
+use serde_json::json;
 
-use crate::{PROGRAM, bucket::BucketServer};
+use crate::{
+    PROGRAM,
+    bucket::BucketServer,
+    checks::{Fields as _, Text as _},
+    commands::{Commands as _, path_in},
+    setup::{with_nodes, with_shards},
+};
 
 const CALL_TIME_MAX: Duration = Duration::from_secs(20);
 const SALES: u64 = 300;
@@ -84,7 +91,7 @@ async fn stock(cluster: &Cluster) -> anyhow::Result<Vec<Vec<ProductStock>>> {
 fn sell(cluster: &Cluster, buyers: std::ops::Range<u64>) -> anyhow::Result<()> {
     for buyer in buyers {
         let id = citizens::number(buyer);
-        cluster.cli().run(0, &["sell", &id, "--qty", "2"])?;
+        cluster.ok(&format!("sell {id} --qty 2"))?;
     }
     Ok(())
 }
@@ -96,8 +103,7 @@ async fn back_up(
 ) -> anyhow::Result<([String; 2], BTreeSet<u64>)> {
     Shelves::stock_up(cluster).await?;
     let first = citizens::number(BUYERS);
-    let repeated = ["sell", &first, "--qty", "2", "--request-id", REQUEST];
-    cluster.cli().run(0, &repeated)?;
+    cluster.ok(&format!("sell {first} --qty 2 --request-id {REQUEST}"))?;
     let workload = Workload::start(cluster, WorkloadOptions::with_slips(31))?;
     workload.await_grants(SALES, SALES_TIME_MAX).await?;
     sell(cluster, BUYERS + 1..BUYERS + 5)?;
@@ -114,37 +120,30 @@ async fn back_up(
 
 #[test]
 fn a_cluster_is_restored_into_another_number_of_shards() {
-    let options = ClusterOptions {
-        shards: 4,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_shards(4), async |cluster| {
         let archive = Archive::new(cluster)?;
         let ([under_sales, at_rest], people) = back_up(cluster, &archive).await?;
-        let verified = cluster
-            .cli()
-            .run(0, &archive.arguments(&["admin", "backup", "verify"]))?;
+        let verify = archive.arguments(&["admin", "backup", "verify"]);
+        let verified = cluster.cli().run(0, &verify)?;
         ensure!(verified["backup"] == at_rest.as_str(), "{verified}");
         let bought = purchases(cluster, people.iter().copied()).await?;
         let in_stock = stock(cluster).await?;
         let refused = archive.restore(cluster, None, 2)?.to_string();
-        ensure!(refused.contains("another cluster_id"), "{refused}");
+        refused.says("another cluster_id")?;
 
         let successor = cluster.successor(7).await?;
         archive.restore(&successor, Some(&at_rest), 0)?;
         // It is complete already.
         archive.restore(&successor, Some(&at_rest), 0)?;
         let refused = archive.restore(&successor, Some(&under_sales), 2)?;
-        let refused = refused.to_string();
-        ensure!(refused.contains("never restored over data"), "{refused}");
+        refused.says("never restored over data")?;
         ensure!(purchases(&successor, people.iter().copied()).await? == bought);
         ensure!(stock(&successor).await? == in_stock);
         let first = citizens::number(BUYERS);
-        let again = ["sell", &first, "--qty", "2", "--request-id", REQUEST];
-        successor.cli().run(0, &again)?;
+        successor.ok(&format!("sell {first} --qty 2 --request-id {REQUEST}"))?;
         let after = purchases(&successor, [BUYERS]).await?;
         ensure!(after[&BUYERS] == bought[&BUYERS], "the sale counts twice");
-        let log = successor.cli().run(0, &["admin", "audit", "verify"])?;
+        let log = successor.ok("admin audit verify")?;
         ensure!(log["fault"].is_null(), "{log}");
         // It sells on, and keeps adding up.
         let options = WorkloadOptions {
@@ -184,12 +183,10 @@ async fn lose_majority(cluster: &mut Cluster, last: u64) -> anyhow::Result<()> {
         _ => [1, 2],
     };
     cluster.node(first).kill();
-    let to = first.to_string();
-    let transfer = ["admin", "shard", "transfer-leader", "--shard", "1", "--to"];
-    let transfer = [&transfer[..], &[&to, "--watch"]].concat();
-    let failed = cluster.cli().run(1, &transfer)?;
+    let transfer = format!("admin shard transfer-leader --shard 1 --to {first} --watch");
+    let failed = cluster.exits(1, &transfer)?;
     let why = format!("node {first} does not answer");
-    ensure!(failed["detail"] == why, "{failed}");
+    failed.has(json!({"detail": why}))?;
     cluster.node(second).kill();
     let is_lost = async |status: &GetStatusResponse| {
         let mut shards = status.shards.iter();
@@ -197,9 +194,8 @@ async fn lose_majority(cluster: &mut Cluster, last: u64) -> anyhow::Result<()> {
     };
     let what = "no shard is said to have a leader";
     cluster.await_status(what, is_lost).await?;
-    let operations = cluster.cli().run(0, &["admin", "operations", "list"])?;
-    ensure!(operations["health"] == "HEALTH_BAD", "{operations}");
-    Ok(())
+    let operations = cluster.ok("admin operations list")?;
+    operations.has(json!({"health": "HEALTH_BAD"}))
 }
 
 /// Two of three disks are lost for good. The backups are in an object store.
@@ -221,12 +217,11 @@ fn a_lost_majority_is_replaced_by_what_the_last_disk_has() {
         cluster.verify().await?;
 
         let last = cluster.busiest_leader().await?;
-        let data = cluster.path(&format!("node-{last}/data"));
-        let data = data.to_string_lossy().into_owned();
+        let data = path_in(cluster, &format!("node-{last}/data"));
         let mut extract = archive.arguments(&["admin", "backup", "extract"]);
         extract.extend(["--data", &data]);
         let refused = archive.cli(cluster).error(2, &extract)?;
-        ensure!(refused.contains("already running"), "{refused}");
+        refused.says("already running")?;
         archive.create(cluster)?;
         let before = bucket.names()?;
         lose_majority(cluster, last).await?;
@@ -242,7 +237,7 @@ fn a_lost_majority_is_replaced_by_what_the_last_disk_has() {
         let strange = [("AWS_ACCESS_KEY_ID".to_owned(), "stolen".to_owned())];
         let strange = [archive.variables.clone(), strange.into()].concat();
         let refused = cluster.cli().with_variables(strange).error(1, &verify)?;
-        ensure!(refused.contains("correct AWS_ACCESS_KEY_ID"), "{refused}");
+        refused.says("correct AWS_ACCESS_KEY_ID")?;
 
         let successor = cluster.successor(5).await?;
         archive.restore(&successor, None, 0)?;
@@ -276,7 +271,7 @@ fn no_backup_is_extracted_from_a_restore_that_was_interrupted() {
         let mut extract = archive.arguments(&["admin", "backup", "extract"]);
         extract.extend(data.iter().map(String::as_str));
         let refused = archive.cli(&successor).error(2, &extract)?;
-        ensure!(refused.contains("only a part of the backup"), "{refused}");
+        refused.says("only a part of the backup")?;
         Ok(())
     });
 }
@@ -284,9 +279,8 @@ fn no_backup_is_extracted_from_a_restore_that_was_interrupted() {
 #[test]
 fn a_restore_waits_for_splits_that_are_under_way() {
     let options = ClusterOptions {
-        shards: 1,
         step_pause_ms: Some(300),
-        ..ClusterOptions::new(PROGRAM)
+        ..with_shards(1)
     };
     with_cluster(options, async |cluster| {
         let archive = Archive::new(cluster)?;
@@ -295,8 +289,7 @@ fn a_restore_waits_for_splits_that_are_under_way() {
         let bought = purchases(cluster, buyers.clone()).await?;
         archive.create(cluster)?;
         let successor = cluster.successor(2).await?;
-        let split = ["admin", "shard", "split", "--until", "10"];
-        successor.cli().run(0, &split)?;
+        successor.ok("admin shard split --until 10")?;
         archive.restore(&successor, None, 0)?;
         let shards = successor.status().await?.shards.len() - 1;
         ensure!(shards == 10, "{shards} shards were filled");
@@ -307,17 +300,10 @@ fn a_restore_waits_for_splits_that_are_under_way() {
 
 #[test]
 fn an_extract_without_the_system_shard_stops_at_default_settings() {
-    let options = ClusterOptions {
-        nodes: 4,
-        shards: 1,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_nodes(4, 1), async |cluster| {
         let archive = Archive::new(cluster)?;
         // Both shards start on the first three nodes.
-        let arguments = "admin shard move --shard 1 --from 3 --to 4 --watch";
-        let arguments: Vec<_> = arguments.split(' ').collect();
-        cluster.cli().run(0, &arguments)?;
+        cluster.ok("admin shard move --shard 1 --from 3 --to 4 --watch")?;
         cluster.verify().await?;
         for (node, stops) in [(4, true), (1, false)] {
             cluster.node(node).kill();
@@ -325,8 +311,7 @@ fn an_extract_without_the_system_shard_stops_at_default_settings() {
             let data = format!("--data={}", data.display());
             let mut extract = archive.arguments(&["admin", "backup", "extract", &data]);
             if stops {
-                let refused = cluster.cli().error(2, &extract)?;
-                ensure!(refused.contains("default settings"), "{refused}");
+                cluster.cli().error(2, &extract)?.says("default settings")?;
                 extract.push("--accept=default-settings");
             }
             cluster.cli().run(0, &extract)?;
@@ -338,16 +323,15 @@ fn an_extract_without_the_system_shard_stops_at_default_settings() {
 #[test]
 fn production_without_an_archive_passes_the_check_only_after_a_backup() {
     let options = ClusterOptions {
-        shards: 1,
-        gateways: 2,
         is_production: true,
-        ..ClusterOptions::new(PROGRAM)
+        ..with_shards(1).gateways(2)
     };
     with_cluster(options, async |cluster| {
-        let checked = cluster.cli().run(6, &["admin", "status", "--check"])?;
-        ensure!(checked.to_string().contains("NO_ARCHIVE"), "{checked}");
+        cluster
+            .exits(6, "admin status --check")?
+            .says("NO_ARCHIVE")?;
         Archive::new(cluster)?.create(cluster)?;
-        let status = cluster.cli().run(0, &["admin", "status"])?;
+        let status = cluster.ok("admin status")?;
         ensure!(!status.to_string().contains("NO_ARCHIVE"), "{status}");
         Ok(())
     });

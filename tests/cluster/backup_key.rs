@@ -3,17 +3,13 @@
 use std::fs;
 
 use anyhow::{Context as _, ensure};
-use quorate_harness::{archive::Archiver, cluster::ClusterOptions, with_cluster};
+use quorate_harness::{archive::Archiver, with_cluster};
 
-use crate::PROGRAM;
+use crate::{checks::Text as _, setup::with_shards, station::rows};
 
 #[test]
 fn a_log_under_two_keys_is_restored_and_a_needed_key_is_not_retired() {
-    let options = ClusterOptions {
-        shards: 2,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_shards(2), async |cluster| {
         let mut archiver = Archiver::start(cluster).await?;
         let (cli, env) = (cluster.cli(), cluster.env.clone());
         let (place, key) = (archiver.archive.place.clone(), archiver.archive.key.clone());
@@ -46,19 +42,13 @@ fn a_log_under_two_keys_is_restored_and_a_needed_key_is_not_retired() {
         ensure!(cli.run(0, &list)?[0]["key"] == old);
 
         let refused = cli.error(2, &pki("retire"))?;
-        ensure!(
-            refused.contains(&format!("need the key {old_name}")),
-            "{refused}"
-        );
+        refused.says(&format!("need the key {old_name}"))?;
         let elsewhere = format!("--archive={place}-elsewhere");
         let refused = cli.error(2, &[pki("retire"), vec![&elsewhere]].concat())?;
-        ensure!(refused.contains("cannot tell whether"), "{refused}");
+        refused.says("cannot tell whether")?;
         let second = archiver.archive.create(cluster)?;
         let listed = cli.run(0, &list)?;
-        let last = listed
-            .as_array()
-            .and_then(|it| it.last())
-            .context("empty")?;
+        let last = rows(&listed).last().context("empty")?;
         ensure!(last["backup"] == second && last["key"] == new, "{listed}");
         // With only the first base, the restore reads the log under both keys.
         let first = listed[0]["backup"].as_str().context("no name")?;
@@ -76,10 +66,7 @@ fn a_log_under_two_keys_is_restored_and_a_needed_key_is_not_retired() {
         deploy()?;
         let verify = ["admin", "backup", "verify", "--backup", first];
         let refused = cli.error(2, &archiver.archive.arguments(&verify))?;
-        ensure!(
-            refused.contains(old_name) && refused.contains("backup.retired"),
-            "{refused}"
-        );
+        refused.says(old_name)?.says("backup.retired")?;
         ensure!(dir.join("secrets/backup.retired").exists());
 
         // As after the prune of the last backup under the old key.

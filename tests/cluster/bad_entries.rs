@@ -10,22 +10,15 @@ mod slips;
 mod stock;
 
 use anyhow::ensure;
-use quorate_client::new_request_id;
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions},
-    shelves::drained,
     with_cluster,
 };
 
-use crate::{PROGRAM, wire::Raw};
+use crate::{PROGRAM, bad_input, checks::verify_at_rest, wire::Raw};
 
 /// An impossible date of birth.
 const NO_ID: &str = "900230-1234567";
-
-/// A new request id as text.
-fn new_id(cluster: &Cluster) -> String {
-    new_request_id(&cluster.env).to_string()
-}
 
 /// Runs a test, then checks that the cluster is healthy, its counts agree, and its logs contain no national ID.
 fn on_a_cluster(test: impl AsyncFnOnce(&Raw, &Cluster) -> anyhow::Result<()>) {
@@ -33,8 +26,7 @@ fn on_a_cluster(test: impl AsyncFnOnce(&Raw, &Cluster) -> anyhow::Result<()>) {
         let raw = Raw::log_in(cluster).await?;
         test(&raw, cluster).await?;
         cluster.await_whole().await?;
-        drained(cluster).await?;
-        cluster.verify().await?;
+        verify_at_rest(cluster).await?;
         let mut processes = cluster.gateways.iter().chain(&cluster.nodes);
         let digits = NO_ID.replace('-', "");
         let at_fault = processes.find(|process| {
@@ -47,50 +39,26 @@ fn on_a_cluster(test: impl AsyncFnOnce(&Raw, &Cluster) -> anyhow::Result<()>) {
 }
 
 #[test]
-fn invalid_stock_changes_are_refused() {
+fn invalid_requests_are_refused_without_an_echo() {
     on_a_cluster(async |raw, cluster| {
+        // These come first, because they expect that nothing has changed the stock.
         stock::wrong_changes(raw, cluster).await?;
-        stock::wrong_dates(raw, cluster).await
-    });
-}
-
-#[test]
-fn invalid_sales_are_refused() {
-    on_a_cluster(async |raw, cluster| {
+        stock::wrong_dates(raw, cluster).await?;
         sales::wrong_products_and_proxies(raw, cluster).await?;
-        sales::wrong_ids_of_other_schemes(raw, cluster).await
+        sales::wrong_ids_of_other_schemes(raw, cluster).await?;
+        slips::wrong_slips_among_good_ones(raw, cluster).await?;
+        slips::huge_quantities(raw, cluster).await?;
+        admin::wrong_calls(raw, cluster).await?;
+        bad_input::wrong_requests(raw, cluster).await
     });
 }
 
 #[test]
-fn invalid_slips_are_rejected_and_valid_ones_recorded() {
-    on_a_cluster(slips::wrong_slips_among_good_ones);
-}
-
-#[test]
-fn slips_of_any_quantity_are_recorded() {
-    on_a_cluster(slips::huge_quantities);
-}
-
-#[test]
-fn invalid_admin_calls_are_refused() {
-    on_a_cluster(admin::wrong_calls);
-}
-
-#[test]
-fn invalid_programs_are_refused() {
+fn invalid_parameters_programs_and_arguments_are_refused() {
     on_a_cluster(async |_, cluster| {
+        public::wrong_parameters(cluster).await?;
         programs::invalid_programs(cluster).await?;
-        programs::wrong_files(cluster)
+        programs::wrong_files(cluster)?;
+        commands::wrong_arguments(cluster)
     });
-}
-
-#[test]
-fn invalid_arguments_have_their_exit_code() {
-    on_a_cluster(async |_, cluster| commands::wrong_arguments(cluster));
-}
-
-#[test]
-fn invalid_parameters_are_refused_or_ignored() {
-    on_a_cluster(async |_, cluster| public::wrong_parameters(cluster).await);
 }

@@ -3,7 +3,7 @@
 use std::{
     fs,
     path::{Path, PathBuf},
-    process::{Command, ExitStatus, Output},
+    process::{Command, ExitStatus},
     time::Duration,
 };
 
@@ -11,21 +11,19 @@ use anyhow::Context as _;
 use quorate_client::AdminClient;
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions},
-    judge::judge,
     with_cluster,
-    workload::{Workload, WorkloadOptions},
+    workload::WorkloadOptions,
 };
 use quorate_proto::admin::VerifyRequest;
 
-use crate::PROGRAM;
+use crate::{
+    PROGRAM,
+    checks::{Text as _, eventually},
+    founding::files_in,
+    sales::Sales,
+};
 
-const SALES: u64 = 300;
-const SALES_TIME_MAX: Duration = Duration::from_secs(60);
 const END_TIME_MAX: Duration = Duration::from_secs(30);
-
-fn run(arguments: &[&str]) -> anyhow::Result<Output> {
-    Ok(Command::new(PROGRAM).args(arguments).output()?)
-}
 
 #[test]
 fn an_unknown_key_is_named_with_the_nearest_valid_one() -> anyhow::Result<()> {
@@ -33,30 +31,27 @@ fn an_unknown_key_is_named_with_the_nearest_valid_one() -> anyhow::Result<()> {
     for (kind, text, key, nearest) in [
         (
             "node",
-            "node_id = 1\nlisten_on = \"127.0.0.1:1\"\ndata_dirr = \"d\"\n",
+            "node_id = 1\ndata_dirr = 'd'\n",
             "data_dirr",
             "data_dir",
         ),
         (
             "gateway",
-            "cluster_id = \"x\"\nsedes = []\n",
+            "cluster_id = 'x'\nsedes = []\n",
             "sedes",
             "seeds",
         ),
     ] {
         let path = directory.path().join(format!("{kind}.toml"));
-        let text = text.replace("listen_on = \"127.0.0.1:1\"\n", "");
+
         fs::write(&path, text)?;
-        let output = run(&[kind, "--config", &path.to_string_lossy()])?;
+        let mut server = Command::new(PROGRAM);
+        let output = server.args([kind, "--config"]).arg(&path).output()?;
         let said = String::from_utf8_lossy(&output.stderr);
         assert_eq!(output.status.code(), Some(2), "{said}");
-        for part in [
-            format!("`{key}`"),
-            format!("`{nearest}`"),
-            path.display().to_string(),
-        ] {
-            assert!(said.contains(&part), "{said} does not name {part}");
-        }
+        said.says(&format!("`{key}`"))?;
+        said.says(&format!("`{nearest}`"))?;
+        said.says(&path.to_string_lossy())?;
         assert_eq!(said.trim_end().lines().count(), 1, "one sentence: {said}");
     }
     Ok(())
@@ -65,7 +60,7 @@ fn an_unknown_key_is_named_with_the_nearest_valid_one() -> anyhow::Result<()> {
 #[test]
 fn a_node_of_another_configuration_is_refused() {
     with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
-        let workload = Workload::start(cluster, WorkloadOptions::new(7))?;
+        let sales = Sales::start(cluster, WorkloadOptions::new(7)).await?;
         cluster.node(3).kill();
         cluster.wipe(3)?;
         // Its configuration has nine shards; the cluster has eight.
@@ -82,7 +77,7 @@ fn a_node_of_another_configuration_is_refused() {
             !status.success() && log.contains("cluster configuration"),
             "{status}: {log}"
         );
-        workload.await_grants(SALES, SALES_TIME_MAX).await?;
+        sales.go_on().await?;
         // With the right file it joins.
         fs::write(&config, right)?;
         if cluster.path("node-3/data").exists() {
@@ -90,30 +85,16 @@ fn a_node_of_another_configuration_is_refused() {
         }
         cluster.node(3).start(&[])?;
         cluster.await_whole().await?;
-        judge(cluster, &workload.finish().await?, true)
-            .await
-            .map(|_| ())
+        sales.finish(cluster).await
     });
 }
 
 /// The largest file with this extension below a directory.
 fn largest(directory: &Path, extension: &str) -> anyhow::Result<PathBuf> {
-    let mut pending = vec![directory.to_owned()];
-    let mut found: Option<(u64, PathBuf)> = None;
-    while let Some(directory) = pending.pop() {
-        for entry in fs::read_dir(directory)? {
-            let path = entry?.path();
-            if path.is_dir() {
-                pending.push(path);
-            } else if path.extension().is_some_and(|have| have == extension) {
-                let size = fs::metadata(&path)?.len();
-                if found.as_ref().is_none_or(|(largest, _)| *largest < size) {
-                    found = Some((size, path));
-                }
-            }
-        }
-    }
-    Ok(found.with_context(|| format!("no .{extension} file"))?.1)
+    let mut files = Vec::from_iter(files_in(directory)?);
+    files.retain(|path| path.extension().is_some_and(|have| have == extension));
+    files.sort_by_key(|path| path.metadata().map_or(0, |file| file.len()));
+    files.pop().with_context(|| format!("no .{extension} file"))
 }
 
 /// Flips a bit in the middle of a file.
@@ -128,28 +109,21 @@ fn damage(path: &Path) -> anyhow::Result<()> {
 /// verification reads all of it.
 async fn ended_by_damage(cluster: &mut Cluster) -> anyhow::Result<ExitStatus> {
     let (env, operator) = (cluster.env.clone(), cluster.operator()?);
-    let deadline = env.monotonic() + END_TIME_MAX;
-    loop {
+    eventually(&env, async || {
         if let Ok(status) = cluster.node(2).ended(&env, Duration::ZERO).await {
             return Ok(status);
         }
-        anyhow::ensure!(
-            env.monotonic() < deadline,
-            "node 2 serves in spite of the damage"
-        );
         // Fails while the node is down.
-        let method = AdminClient::verify;
-        let _verification = operator
-            .call(VerifyRequest {}, method, Duration::from_secs(5))
-            .await;
-        env.sleep(Duration::from_millis(100)).await;
-    }
+        let (method, time_limit) = (AdminClient::verify, Duration::from_secs(5));
+        let _verification = operator.call(VerifyRequest {}, method, time_limit).await;
+        anyhow::bail!("node 2 serves in spite of the damage")
+    })
+    .await
 }
 
 /// The damaged node logs the file and the offset, stops, and is replaced; the others run on.
 async fn damaged_node(cluster: &mut Cluster, extension: &str, seed: u64) -> anyhow::Result<()> {
-    let workload = Workload::start(cluster, WorkloadOptions::new(seed))?;
-    workload.await_grants(SALES, SALES_TIME_MAX).await?;
+    let sales = Sales::start(cluster, WorkloadOptions::new(seed)).await?;
     let data = cluster.path("node-2/data");
     if extension == "sst" {
         cluster.await_logged(2, "flushed the state").await?;
@@ -169,13 +143,11 @@ async fn damaged_node(cluster: &mut Cluster, extension: &str, seed: u64) -> anyh
         !status.success() && log.contains(&*name) && log.contains("offset"),
         "{name} was damaged; the node ended with {status} and said: {log}"
     );
-    workload.await_grants(SALES, SALES_TIME_MAX).await?;
+    sales.go_on().await?;
     cluster.wipe(2)?;
     cluster.node(2).start(&[])?;
     cluster.await_whole().await?;
-    judge(cluster, &workload.finish().await?, true)
-        .await
-        .map(|_| ())
+    sales.finish(cluster).await
 }
 
 #[test]

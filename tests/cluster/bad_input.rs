@@ -3,80 +3,30 @@
 use std::time::Duration;
 
 use anyhow::Context as _;
-use ed25519_dalek::{Signer as _, SigningKey};
-use quorate_client::new_request_id;
+use ed25519_dalek::SigningKey;
 use quorate_harness::{
     citizens,
-    cluster::{Cluster, ClusterOptions, PROGRAM as RATION, SALE_QUANTITY_MAX},
-    with_cluster,
+    cluster::{Cluster, SALE_QUANTITY_MAX},
 };
 use quorate_proto::{
-    status::ErrorReason,
-    v1::{
-        self, CheckRequest, ListSalesRequest, RecordRequest, VoidRequest,
-        sessions_client::SessionsClient,
+    status::ErrorReason::{
+        InvalidCitizenId, InvalidQuantity, InvalidRequestId, MessageTooLarge, RequestIdConflict,
+        SessionInvalid, SessionMissing, UnknownDevice, UnknownProgram, UnknownSite,
     },
+    v1::{self, CheckRequest, RecordRequest},
 };
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
 };
-use tonic::{Code, Status, transport::Channel};
+use tonic::Code;
 
-use crate::{
-    PROGRAM,
-    wire::{Raw, citizen, expect},
-};
+use crate::wire::{Answer as _, Raw, check_of, citizen, id, open_session, sale_of, void_of};
 
 const CITIZEN: u64 = 90_001;
 
-impl Raw {
-    async fn check(&self, message: CheckRequest) -> Result<v1::Verdict, Status> {
-        let answer = self.ration().check(self.request(message)).await?;
-        Ok(answer.into_inner().verdict.expect("a verdict"))
-    }
-
-    async fn record(&self, message: RecordRequest) -> Result<v1::RecordResponse, Status> {
-        Ok(self
-            .ration()
-            .record(self.request(message))
-            .await?
-            .into_inner())
-    }
-
-    async fn sales(&self) -> anyhow::Result<usize> {
-        let list = ListSalesRequest {
-            citizen: Some(citizen(&citizens::number(CITIZEN))),
-            program: RATION.to_owned(),
-            for_paper_list: false,
-        };
-        Ok(self
-            .ration()
-            .list_sales(self.request(list))
-            .await?
-            .into_inner()
-            .purchases
-            .len())
-    }
-}
-
 fn check(number: &str) -> CheckRequest {
-    CheckRequest {
-        citizen: Some(citizen(number)),
-        program: RATION.to_owned(),
-        quantity: 1,
-        ..CheckRequest::default()
-    }
-}
-
-fn sale(cluster: &Cluster) -> RecordRequest {
-    RecordRequest {
-        request_id: new_request_id(&cluster.env).to_string(),
-        citizen: Some(citizen(&citizens::number(CITIZEN))),
-        program: RATION.to_owned(),
-        quantity: 1,
-        ..RecordRequest::default()
-    }
+    check_of(citizen(number))
 }
 
 async fn citizen_ids(raw: &Raw) -> anyhow::Result<()> {
@@ -93,29 +43,18 @@ async fn citizen_ids(raw: &Raw) -> anyhow::Result<()> {
         "",
         "             ",
     ] {
-        let error = raw.check(check(number)).await.expect_err(number);
-        expect(
-            &error,
-            ErrorReason::InvalidCitizenId,
-            Some("citizen.number"),
-            number,
-        );
+        let answer = raw.check(check(number)).await;
+        answer.refuses(InvalidCitizenId, "citizen.number", number);
     }
     let no_citizen = CheckRequest {
         citizen: None,
         ..check("")
     };
-    let error = raw.check(no_citizen).await.expect_err("no citizen");
-    expect(&error, ErrorReason::InvalidCitizenId, Some("citizen"), "");
-    let mut foreign = check(&citizens::number(CITIZEN));
-    foreign.citizen.as_mut().context("set above")?.scheme = "XX-SSN".to_owned();
-    let error = raw.check(foreign).await.expect_err("an unknown scheme");
-    expect(
-        &error,
-        ErrorReason::InvalidCitizenId,
-        Some("citizen.scheme"),
-        "XX-SSN",
-    );
+    let answer = raw.check(no_citizen).await;
+    answer.refuses(InvalidCitizenId, "citizen", "");
+    let foreign = check_of(id("XX-SSN", &citizens::number(CITIZEN)));
+    let answer = raw.check(foreign).await;
+    answer.refuses(InvalidCitizenId, "citizen.scheme", "XX-SSN");
 
     // A wrong check digit is a warning, not an error.
     let number = citizens::number(CITIZEN);
@@ -134,24 +73,24 @@ async fn quantities_and_programs(raw: &Raw, cluster: &Cluster) {
     for quantity in [0, SALE_QUANTITY_MAX + 1, u32::MAX] {
         let message = RecordRequest {
             quantity,
-            ..sale(cluster)
+            ..sale_of(cluster, CITIZEN)
         };
-        let error = raw.record(message).await.expect_err("a quantity");
-        expect(&error, ErrorReason::InvalidQuantity, Some("quantity"), "");
+        let answer = raw.record(message).await;
+        answer.refuses(InvalidQuantity, "quantity", "");
         let message = CheckRequest {
             quantity,
             ..check(&citizens::number(CITIZEN))
         };
-        let error = raw.check(message).await.expect_err("a quantity");
-        expect(&error, ErrorReason::InvalidQuantity, Some("quantity"), "");
+        let answer = raw.check(message).await;
+        answer.refuses(InvalidQuantity, "quantity", "");
     }
     for program in ["unknown", "", "NOT A PROGRAM"] {
         let message = RecordRequest {
             program: program.to_owned(),
-            ..sale(cluster)
+            ..sale_of(cluster, CITIZEN)
         };
-        let error = raw.record(message).await.expect_err("a program");
-        expect(&error, ErrorReason::UnknownProgram, Some("program"), "");
+        let answer = raw.record(message).await;
+        answer.refuses(UnknownProgram, "program", "");
     }
 }
 
@@ -164,37 +103,21 @@ async fn request_ids(raw: &Raw, cluster: &Cluster) -> anyhow::Result<()> {
     ] {
         let message = RecordRequest {
             request_id: request_id.to_owned(),
-            ..sale(cluster)
+            ..sale_of(cluster, CITIZEN)
         };
-        let error = raw.record(message).await.expect_err("a request id");
-        expect(
-            &error,
-            ErrorReason::InvalidRequestId,
-            Some("request_id"),
-            "",
-        );
+        let answer = raw.record(message).await;
+        answer.refuses(InvalidRequestId, "request_id", "");
     }
-    let void = VoidRequest {
-        request_id: new_request_id(&cluster.env).to_string(),
-        citizen: Some(citizen(&citizens::number(CITIZEN))),
-        program: RATION.to_owned(),
-        sale_request_id: "17".to_owned(),
-        sealed_citizen: None,
-    };
-    let error = raw
-        .ration()
-        .void(raw.request(void))
-        .await
-        .expect_err("a sale's request id");
-    expect(
-        &error,
-        ErrorReason::InvalidRequestId,
-        Some("sale_request_id"),
-        "",
-    );
+    let void = void_of(cluster, CITIZEN, "17");
+    let answer = raw.ration().void(raw.request(void)).await;
+    answer.refuses(InvalidRequestId, "sale_request_id", "");
 
-    assert_eq!(raw.sales().await?, 0, "something above was recorded");
-    let first = sale(cluster);
+    assert_eq!(
+        raw.bought(CITIZEN).await?.len(),
+        0,
+        "something above was recorded"
+    );
+    let first = sale_of(cluster, CITIZEN);
     let answer = raw.record(first.clone()).await?;
     let verdict = answer.verdict.context("a verdict")?;
     assert_eq!(verdict.decision(), v1::Decision::Granted);
@@ -202,67 +125,36 @@ async fn request_ids(raw: &Raw, cluster: &Cluster) -> anyhow::Result<()> {
         quantity: 2,
         ..first.clone()
     };
-    let error = raw.record(other).await.expect_err("other content");
-    expect(&error, ErrorReason::RequestIdConflict, None, "");
+    let answer = raw.record(other).await;
+    answer.refuses(RequestIdConflict, "", "");
     assert!(raw.record(first).await?.repeated_answer);
-    assert_eq!(raw.sales().await?, 1);
+    assert_eq!(raw.bought(CITIZEN).await?.len(), 1);
     Ok(())
 }
 
 async fn sessions(raw: &Raw, cluster: &Cluster) -> anyhow::Result<()> {
     let message = check(&citizens::number(CITIZEN));
-    let error = raw
-        .ration()
-        .check(message.clone())
-        .await
-        .expect_err("no token");
-    expect(&error, ErrorReason::SessionMissing, None, "");
+    let answer = raw.ration().check(message.clone()).await;
+    answer.refuses(SessionMissing, "", "");
     let tampered: String = raw.token.chars().rev().collect();
     for token in [tampered.as_str(), "v4.local.AAAA", "17"] {
-        let foreign = Raw {
-            channel: raw.channel.clone(),
-            token: token.to_owned(),
-        };
-        let error = foreign
-            .check(message.clone())
-            .await
-            .expect_err("a foreign token");
-        expect(&error, ErrorReason::SessionInvalid, None, token);
+        let answer = raw.with_token(token).check(message.clone()).await;
+        answer.refuses(SessionInvalid, "", token);
     }
 
-    let mut client = SessionsClient::new(raw.channel.clone());
     let identity = cluster.identity(0);
-    let open = async |client: &mut SessionsClient<Channel>, site: &str, device: &str| {
-        let who = v1::GetChallengeRequest {
-            site_code: site.to_owned(),
-            device_id: device.to_owned(),
-        };
-        let challenge = client.get_challenge(who).await?.into_inner().challenge;
-        let key = SigningKey::from_bytes(&identity.key.seed());
-        let message = v1::OpenSessionRequest {
-            site_code: site.to_owned(),
-            device_id: device.to_owned(),
-            // Signed without the context that makes a signature a login.
-            signature: key.sign(&challenge).to_bytes().to_vec().into(),
-            challenge,
-            for_slips: false,
-        };
-        client.open_session(message).await
-    };
+    let key = SigningKey::from_bytes(&identity.key.seed());
+    // Signed without the context that makes a signature a login.
+    let open =
+        async |site: &str, device: &str| open_session(&raw.channel, site, device, &key, b"").await;
     let (site, device) = (identity.site.to_string(), identity.device.to_string());
-    let error = open(&mut client, &site, &device)
-        .await
-        .expect_err("another signature");
-    expect(&error, ErrorReason::UnknownDevice, None, "");
-    let error = open(&mut client, &site, "no-such-device")
-        .await
-        .expect_err("no such device");
-    expect(&error, ErrorReason::UnknownDevice, None, "");
-    let error = open(&mut client, "no-such-site", &device)
-        .await
-        .expect_err("no such site");
-    expect(&error, ErrorReason::UnknownSite, Some("site_code"), "");
-    let error = open(&mut client, "no such site!", &device)
+    let answer = open(&site, &device).await;
+    answer.refuses(UnknownDevice, "", "");
+    let answer = open(&site, "no-such-device").await;
+    answer.refuses(UnknownDevice, "", "");
+    let answer = open("no-such-site", &device).await;
+    answer.refuses(UnknownSite, "site_code", "");
+    let error = open("no such site!", &device)
         .await
         .expect_err("no site code");
     assert_eq!(error.code(), Code::InvalidArgument, "{error:?}");
@@ -272,25 +164,26 @@ async fn sessions(raw: &Raw, cluster: &Cluster) -> anyhow::Result<()> {
 async fn sizes_and_deadlines(raw: &Raw, cluster: &Cluster) -> anyhow::Result<()> {
     let huge = RecordRequest {
         program: "x".repeat(8 << 20),
-        ..sale(cluster)
+        ..sale_of(cluster, CITIZEN)
     };
-    let error = raw.record(huge).await.expect_err("eight mebibytes");
-    expect(&error, ErrorReason::MessageTooLarge, None, "xxxx");
+    let answer = raw.record(huge).await;
+    answer.refuses(MessageTooLarge, "", "xxxx");
 
-    let before = raw.sales().await?;
-    let mut request = raw.request(sale(cluster));
+    let before = raw.bought(CITIZEN).await?.len();
+    let mut request = raw.request(sale_of(cluster, CITIZEN));
     request.metadata_mut().insert("grpc-timeout", "1n".parse()?);
-    let error = raw
-        .ration()
-        .record(request)
-        .await
-        .expect_err("a deadline in the past");
+    let answer = raw.ration().record(request).await;
+    let error = answer.expect_err("a deadline in the past");
     // The client may report it first; in both cases nothing was done.
     assert!(
         matches!(error.code(), Code::DeadlineExceeded | Code::Cancelled),
         "{error:?}"
     );
-    assert_eq!(raw.sales().await?, before, "recorded after its deadline");
+    assert_eq!(
+        raw.bought(CITIZEN).await?.len(),
+        before,
+        "recorded after its deadline"
+    );
     Ok(())
 }
 
@@ -322,23 +215,18 @@ async fn plaintext(cluster: &Cluster) -> anyhow::Result<()> {
     Ok(())
 }
 
-#[test]
-fn invalid_requests_are_refused_without_an_echo() {
-    with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
-        let raw = Raw::log_in(cluster).await?;
-        citizen_ids(&raw).await?;
-        quantities_and_programs(&raw, cluster).await;
-        request_ids(&raw, cluster).await?;
-        sessions(&raw, cluster).await?;
-        sizes_and_deadlines(&raw, cluster).await?;
-        plaintext(cluster).await?;
-        let log = std::fs::read_to_string(cluster.path("logs/gateway-1.log"))?;
-        let number = citizens::number(CITIZEN);
-        anyhow::ensure!(
-            !log.contains(&number),
-            "a national ID is in the gateway's log"
-        );
-        cluster.await_whole().await?;
-        cluster.verify().await.map(|_| ())
-    });
+pub(crate) async fn wrong_requests(raw: &Raw, cluster: &Cluster) -> anyhow::Result<()> {
+    citizen_ids(raw).await?;
+    quantities_and_programs(raw, cluster).await;
+    request_ids(raw, cluster).await?;
+    sessions(raw, cluster).await?;
+    sizes_and_deadlines(raw, cluster).await?;
+    plaintext(cluster).await?;
+    let log = std::fs::read_to_string(cluster.path("logs/gateway-1.log"))?;
+    let number = citizens::number(CITIZEN);
+    anyhow::ensure!(
+        !log.contains(&number),
+        "a national ID is in the gateway's log"
+    );
+    Ok(())
 }

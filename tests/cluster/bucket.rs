@@ -6,7 +6,7 @@ use std::{
     fs::{self, File},
     net::{SocketAddr, TcpListener},
     path::Path,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     time::Duration,
 };
 
@@ -14,6 +14,8 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use quorate_harness::need;
 use quorate_link::Env;
 use tempfile::TempDir;
+
+use crate::setup::Running;
 
 /// The only bucket.
 pub(crate) const BUCKET: &str = "backups";
@@ -32,7 +34,7 @@ const LOCK: &str = "<ObjectLockConfiguration><ObjectLockEnabled>Enabled</ObjectL
 /// Serves until it is dropped.
 pub(crate) struct BucketServer {
     pub(crate) address: SocketAddr,
-    process: Child,
+    process: Running,
     dir: TempDir,
 }
 
@@ -74,7 +76,7 @@ impl BucketServer {
             .spawn()?;
         Ok(Self {
             address,
-            process,
+            process: Running(process),
             dir,
         })
     }
@@ -85,7 +87,7 @@ impl BucketServer {
         let env = Env::system();
         let give_up = env.monotonic() + START_TIME_MAX;
         let locks = "x-amz-bucket-object-lock-enabled: true";
-        while self.process.try_wait()?.is_none() {
+        while self.process.0.try_wait()?.is_none() {
             // It prints its address once it listens there.
             let log = fs::read_to_string(self.dir.path().join("log"))?;
             let created = if log.contains("API: ") {
@@ -147,12 +149,6 @@ impl BucketServer {
             [&output.stdout, &output.stderr].map(|it| String::from_utf8_lossy(it));
         ensure!(output.status.success(), "{target}: {error}{answer}");
         Ok(output.stdout)
-    }
-}
-
-impl Drop for BucketServer {
-    fn drop(&mut self) {
-        let _ended = self.process.kill().and_then(|()| self.process.wait());
     }
 }
 

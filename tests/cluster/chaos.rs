@@ -84,7 +84,7 @@ fn inject(
         operations
     );
     for event in events {
-        assert!(report.count(*event) > 0, "{event}");
+        assert!(report.count(*event) > 0, "{event:?}");
     }
     assert!(report.operations > 0 && report.grants > 0);
     if scheme.is_some() {

@@ -1,18 +1,17 @@
 //! The counter on the command line: two programs, tickets, and undoing and counting while slips wait.
 
-use std::{fs, path::Path};
+use std::fs;
 
 use anyhow::{Context as _, ensure};
-use quorate_harness::{
-    citizens,
-    cli::Cli,
-    cluster::{Cluster, ClusterOptions},
-    shelves::drained,
-    with_cluster,
-};
+use quorate_harness::{citizens, cli::Cli, cluster::Cluster, shelves::drained, with_cluster};
 use serde_json::{Value, json};
 
-use crate::PROGRAM;
+use crate::{
+    checks::{Fields as _, verify_at_rest},
+    commands::{Commands as _, saved, with_context},
+    setup::with_limit,
+    station::request,
+};
 
 /// Its id sorts before that of the cluster's first program.
 const FUEL: &str = "\
@@ -26,19 +25,11 @@ rules:
 
 #[test]
 fn a_day_at_the_counter() {
-    let options = ClusterOptions {
-        limit: 2,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_limit(2), async |cluster| {
         // Without a program in the context, the cluster's default applies.
-        let context = fs::read_to_string(cluster.path("context.toml"))?;
-        let lines = context
-            .lines()
-            .filter(|line| !line.starts_with("program = "));
-        let path = cluster.path("counter.toml");
-        fs::write(&path, lines.collect::<Vec<_>>().join("\n"))?;
-        let cli = Cli::new(Path::new(PROGRAM), &path);
+        let cli = with_context(cluster, "counter.toml", |context| {
+            drop(context.remove("program"))
+        })?;
 
         let program = a_second_program_changes_no_default(cluster, &cli).await?;
         a_sale_uses_up_its_ticket_once(&cli)?;
@@ -46,38 +37,25 @@ fn a_day_at_the_counter() {
         a_request_id_has_one_slip(&cli)?;
         an_online_sale_uploads_what_waits(&cli)?;
         a_wrong_check_digit_needs_a_confirmation(&cli)?;
-        drained(cluster).await?;
-        cluster.verify().await.map(|_| ())
+        verify_at_rest(cluster).await
     });
-}
-
-/// Runs a command whose arguments have no spaces.
-fn run(cli: &Cli, code: i32, line: &str) -> anyhow::Result<Value> {
-    cli.run(code, &line.split(' ').collect::<Vec<_>>())
 }
 
 fn a_request_id_has_one_slip(cli: &Cli) -> anyhow::Result<()> {
     let options = "--on-paper --request-id 0190a000-0000-7000-8000-00000000000a";
     let sell = |person| format!("terminal sell {} {options}", citizens::number(person));
     for repeated in [false, true] {
-        let sold = run(cli, 0, &sell(901))?;
-        ensure!(sold["repeated"] == repeated, "{sold}");
+        cli.ok(&sell(901))?.has(json!({"repeated": repeated}))?;
     }
-    let other = cli.error(2, &sell(902).split(' ').collect::<Vec<_>>())?;
-    ensure!(other.contains("belongs to another sale"), "{other}");
-    Ok(())
+    cli.refuses(&sell(902), "belongs to another sale")
 }
 
 fn an_online_sale_uploads_what_waits(cli: &Cli) -> anyhow::Result<()> {
-    ensure!(run(cli, 0, "terminal slips")?["waiting"] == 1);
+    ensure!(cli.ok("terminal slips")?["waiting"] == 1);
     // On a busy machine, the command may end before the upload is answered.
     for person in 910..920 {
-        run(
-            cli,
-            0,
-            &format!("terminal sell {}", citizens::number(person)),
-        )?;
-        if run(cli, 0, "terminal slips")?["waiting"] == 0 {
+        cli.ok(&format!("terminal sell {}", citizens::number(person)))?;
+        if cli.ok("terminal slips")?["waiting"] == 0 {
             return Ok(());
         }
     }
@@ -88,12 +66,11 @@ fn a_wrong_check_digit_needs_a_confirmation(cli: &Cli) -> anyhow::Result<()> {
     for command in ["sell", "terminal sell"] {
         let sell = format!("{command} 900101-1234567");
         let overruled = format!("{sell} --override-stored-rule");
-        let refused = cli.error(2, &overruled.split(' ').collect::<Vec<_>>())?;
-        ensure!(refused.contains("--id-confirmed"), "{refused}");
-        let history = run(cli, 0, "history 900101-1234567")?;
+        cli.refuses(&overruled, "--id-confirmed")?;
+        let history = cli.ok("history 900101-1234567")?;
         let sales = history["purchases"].as_array().map_or(0, Vec::len);
         ensure!(sales == usize::from(command != "sell"), "{history}");
-        run(cli, 0, &format!("{sell} --id-confirmed"))?;
+        cli.ok(&format!("{sell} --id-confirmed"))?;
     }
     Ok(())
 }
@@ -103,23 +80,16 @@ async fn a_second_program_changes_no_default(
     cluster: &Cluster,
     cli: &Cli,
 ) -> anyhow::Result<Value> {
-    let first = run(cli, 0, "stock receive 60")?["stock"].take();
-    let file = cluster.path("fuel.yaml");
-    fs::write(&file, FUEL)?;
-    cli.run(0, &["admin", "program", "apply", &file.to_string_lossy()])?;
+    let first = cli.ok("stock receive 60")?["stock"].take();
+    let file = saved(cluster, "fuel.yaml", FUEL)?;
+    cli.ok(&format!("admin program apply {file}"))?;
     cluster.await_whole().await?;
 
-    let second = run(cli, 0, "stock receive 40")?["stock"].take();
-    ensure!(
-        second["product"] == first["product"] && second["on_hand"] == 100,
-        "{second}"
-    );
-    let fuel = run(cli, 0, "stock receive 7 --program a-fuel")?["stock"].take();
-    ensure!(
-        fuel["product"] == "petrol" && fuel["program"] == "a-fuel",
-        "{fuel}"
-    );
-    let shown = run(cli, 0, "stock show --program a-fuel")?;
+    let second = cli.ok("stock receive 40")?["stock"].take();
+    second.has(json!({"product": first["product"], "on_hand": 100}))?;
+    let fuel = cli.ok("stock receive 7 --program a-fuel")?["stock"].take();
+    fuel.has(json!({"product": "petrol", "program": "a-fuel"}))?;
+    let shown = cli.ok("stock show --program a-fuel")?;
     ensure!(shown["products"] == json!([fuel]), "{shown}");
 
     let id = citizens::number(1);
@@ -129,37 +99,25 @@ async fn a_second_program_changes_no_default(
         format!("{date} - {rest}"),
         format!("{date} -{rest}"),
     ] {
-        let checked = run(cli, 0, &format!("check {typed} --qty 2"))?;
-        ensure!(
-            checked["program"] == first["program"] && checked["product"] == first["product"],
-            "{checked}"
-        );
+        let checked = cli.ok(&format!("check {typed} --qty 2"))?;
+        checked.has(json!({"program": first["program"], "product": first["product"]}))?;
     }
     Ok(first["program"].clone())
 }
 
 fn a_sale_uses_up_its_ticket_once(cli: &Cli) -> anyhow::Result<()> {
-    run(cli, 0, "stock hold 10")?;
+    cli.ok("stock hold 10")?;
     let id = citizens::number(1);
     let sell = format!("terminal sell {id} --qty 2 --ticket");
-    let sold = run(cli, 0, &sell)?;
-    ensure!(sold["ticket_used"] == true, "{sold}");
-    run(
-        cli,
-        0,
-        &format!(
-            "sell {id} --qty 2 --ticket --request-id {}",
-            request_id(&sold)?
-        ),
-    )?;
-    run(cli, 3, &sell)?;
-    let released = run(cli, 0, "stock release 1")?;
-    ensure!(released["stock"]["held"] == 7, "{released}");
+    let sold = cli.ok(&sell)?;
+    sold.has(json!({"ticket_used": true}))?;
+    cli.ok(&format!(
+        "sell {id} --qty 2 --ticket --request-id {}",
+        request(&sold)?
+    ))?;
+    cli.exits(3, &sell)?;
+    cli.ok("stock release 1")?.has(json!({"stock/held": 7}))?;
     Ok(())
-}
-
-fn request_id(sold: &Value) -> anyhow::Result<&str> {
-    sold["request_id"].as_str().context("no request id")
 }
 
 async fn a_count_allows_for_slips_that_wait(
@@ -172,55 +130,39 @@ async fn a_count_allows_for_slips_that_wait(
     let journal = quorate_client::Context::read(cluster.path("counter.toml"))?.journal()?;
     let (mut lost, without_answers) = (Vec::new(), fs::read(&journal)?);
     for id in [&arrived, &both] {
-        lost.push(request_id(&run(cli, 0, &format!("sell {id} --qty 2"))?)?.to_owned());
+        lost.push(request(&cli.ok(&format!("sell {id} --qty 2"))?)?.to_owned());
     }
     fs::write(journal, without_answers)?;
 
     cluster.gateways[0].kill();
-    let sell = |id: &str, more: &str| run(cli, 0, &format!("terminal sell {id} {more}"));
+    let sell = |id: &str, more: &str| cli.ok(&format!("terminal sell {id} {more}"));
     let slip = sell(&kept, "--qty 2")?;
-    ensure!(
-        slip["paper"] == true && slip["program"] == *program,
-        "{slip}"
-    );
-    ensure!(
-        slip["is_rule_known"] == true && slip["objections"] == json!([]),
-        "{slip}"
-    );
+    slip.has(json!({"paper": true, "program": program}))?;
+    slip.has(json!({"is_rule_known": true, "objections": []}))?;
     let too_many = sell(&undone, "--qty 3 --override-stored-rule")?;
     let objections = too_many["objections"].as_array().context("no objections")?;
     ensure!(objections.contains(&json!("OVER_LIMIT")), "{too_many}");
     sell(&arrived, &format!("--qty 2 --request-id {}", lost[0]))?;
     sell(&both, &format!("--qty 2 --request-id {}", lost[1]))?;
-    for sale in [request_id(&too_many)?, &lost[1]] {
-        let voided = run(cli, 0, &format!("void --sale {sale}"))?;
-        ensure!(
-            voided["voided"] == true && voided["waiting"] == true,
-            "{voided}"
-        );
+    for sale in [request(&too_many)?, &lost[1]] {
+        let voided = cli.ok(&format!("void --sale {sale}"))?;
+        voided.has(json!({"voided": true, "waiting": true}))?;
     }
-    let slips = run(cli, 0, "terminal slips")?;
-    ensure!(slips["slips"][1]["undo"]["state"] == "waiting", "{slips}");
+    let slips = cli.ok("terminal slips")?;
+    slips.has(json!({"slips/1/undo/state": "waiting"}))?;
 
     cluster.gateways[0].start(&[])?;
     cluster.await_whole().await?;
     drained(cluster).await?;
     // Three sales stand, and one more unit has gone missing.
-    let counted = run(cli, 0, "stock count 93")?;
-    ensure!(
-        counted["delta"] == -1 && counted["stock"]["on_shelf"] == 93,
-        "{counted}"
-    );
-    let handed_in = run(cli, 0, "terminal hand-in")?;
-    ensure!(handed_in["waiting"] == 0, "{handed_in}");
+    let counted = cli.ok("stock count 93")?;
+    counted.has(json!({"delta": -1, "stock/on_shelf": 93}))?;
+    cli.ok("terminal hand-in")?.has(json!({"waiting": 0}))?;
     drained(cluster).await?;
-    let recounted = run(cli, 0, "stock count 93")?;
-    ensure!(
-        recounted["delta"] == 0 && recounted["stock"]["on_hand"] == 93,
-        "{recounted}"
-    );
+    let recounted = cli.ok("stock count 93")?;
+    recounted.has(json!({"delta": 0, "stock/on_hand": 93}))?;
     for (id, code) in [(kept, 3), (undone, 0), (arrived, 3), (both, 0)] {
-        run(cli, code, &format!("check {id} --qty 2"))?;
+        cli.exits(code, &format!("check {id} --qty 2"))?;
     }
     Ok(())
 }

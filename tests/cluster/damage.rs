@@ -4,18 +4,14 @@ use std::{fs, path::PathBuf, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use quorate_core::keys;
-use quorate_harness::{
-    archive::Archive,
-    cluster::{Cluster, ClusterOptions},
-    with_cluster,
-};
+use quorate_harness::{archive::Archive, cluster::Cluster, with_cluster};
 use quorate_node::{
     StorageTuning,
     seams::{Engine as _, Family, RocksEngine},
 };
 use quorate_proto::{admin::Health, ring::even_split};
 
-use crate::PROGRAM;
+use crate::{commands::words, setup::with_shards};
 
 const DAMAGED: u64 = 3;
 const STOP_TIME_MAX: Duration = Duration::from_secs(60);
@@ -23,8 +19,7 @@ const STOP_TIME_MAX: Duration = Duration::from_secs(60);
 /// Sells once to each of the same citizens.
 fn sell(cluster: &Cluster) -> anyhow::Result<()> {
     let load = "load --clients 8 --seed 1 --citizens 100 --count 100";
-    let arguments: Vec<_> = load.split(' ').collect();
-    cluster.cli().output(&arguments).map(drop)
+    cluster.cli().output(&words(load)).map(drop)
 }
 
 /// Changes a bit in the record of a citizen. Damage to a table would not do: RocksDB may find it first, when it compacts the table.
@@ -44,11 +39,7 @@ async fn damage_a_record(cluster: &Cluster) -> anyhow::Result<()> {
 /// openraft's error.
 #[test]
 fn damage_is_reported_after_a_verification_and_named_when_it_stops_the_node() {
-    let options = ClusterOptions {
-        shards: 1,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_shards(1), async |cluster| {
         let env = cluster.env.clone();
         sell(cluster)?;
         cluster.verify().await?;
@@ -102,11 +93,7 @@ fn append_half_a_record(log: &mut Vec<u8>) {
 
 #[test]
 fn a_log_that_ends_in_zeros_opens_and_one_with_damage_before_its_end_does_not() {
-    let options = ClusterOptions {
-        shards: 1,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_shards(1), async |cluster| {
         let env = cluster.env.clone();
         let archive = Archive::new(cluster)?;
         let data = cluster.path(&format!("node-{DAMAGED}/data"));

@@ -8,7 +8,7 @@ use std::{
     io::{BufRead as _, BufReader},
     net::TcpListener,
     path::Path,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     sync::mpsc,
     time::{Duration, Instant},
 };
@@ -19,14 +19,14 @@ use quorate_link::Env;
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 
-use crate::PROGRAM;
+use crate::{PROGRAM, setup::Running};
 
 pub(crate) const READY_TIME_MAX: Duration = Duration::from_secs(120);
 const END_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// A running `quorate demo`. Dropping it kills it and its children.
 pub(crate) struct Demo {
-    child: Child,
+    child: Running,
     /// Its output when it was ready.
     ready: Value,
 }
@@ -58,7 +58,7 @@ impl Demo {
             }
         });
         let mut demo = Self {
-            child,
+            child: Running(child),
             ready: Value::Null,
         };
         let deadline = Instant::now() + READY_TIME_MAX;
@@ -81,10 +81,10 @@ impl Demo {
 
     /// As Ctrl-C does.
     pub(crate) fn end(mut self) -> anyhow::Result<()> {
-        kill_process(Pid::from_child(&self.child), Signal::INT)?;
+        kill_process(Pid::from_child(&self.child.0), Signal::INT)?;
         let deadline = Instant::now() + END_TIME_MAX;
         loop {
-            match self.child.try_wait()? {
+            match self.child.0.try_wait()? {
                 Some(status) => {
                     ensure!(status.success(), "the demo ended with {status}");
                     return Ok(());
@@ -93,14 +93,6 @@ impl Demo {
                 None => std::thread::sleep(Duration::from_millis(20)),
             }
         }
-    }
-}
-
-impl Drop for Demo {
-    fn drop(&mut self) {
-        // Fails if it has ended.
-        let _ended = self.child.kill();
-        let _status = self.child.wait();
     }
 }
 
@@ -116,15 +108,7 @@ pub(crate) fn free_port_base(env: &Env) -> anyhow::Result<u16> {
             continue;
         }
         let base = 12_000 + block * 200;
-        let needed = [
-            base,
-            base + 50,
-            base + 100,
-            base + 101,
-            base + 102,
-            base + 103,
-            base + 151,
-        ];
+        let needed = [0, 50, 100, 101, 102, 103, 151].map(|above| base + above);
         if needed
             .iter()
             .all(|&port| TcpListener::bind(("127.0.0.1", port)).is_ok())

@@ -21,11 +21,16 @@ use quorate_proto::{
         self, sessions_client::SessionsClient, slips_client::SlipsClient, stock_client::StockClient,
     },
 };
+use serde_json::json;
 use tonic::{Response, Status};
 
 use crate::{
     PROGRAM,
-    wire::{Raw, channel_to, citizen},
+    checks::Fields as _,
+    commands::Commands as _,
+    setup::other_device,
+    station::rows,
+    wire::{Raw, channel_to, check_of, citizen, list_of, new_id, sale_of, void_of},
 };
 
 /// Generous, because the machine may be busy; `make bench` measures the guaranteed five seconds. Shorter than the minute for
@@ -52,37 +57,12 @@ async fn refusals(
     };
     let (mut ration, mut stock) = (raw.ration(), StockClient::new(raw.channel.clone()));
     let mut slips = SlipsClient::new(raw.channel.clone());
-    let id = || new_request_id(&cluster.env).to_string();
-    let person = || Some(citizen(&citizens::number(CITIZEN)));
-    let program = || RATION.to_owned();
-    let check = v1::CheckRequest {
-        citizen: person(),
-        program: program(),
-        quantity: 1,
-        ..v1::CheckRequest::default()
-    };
-    let record = v1::RecordRequest {
-        request_id: id(),
-        citizen: person(),
-        program: program(),
-        quantity: 1,
-        ..v1::RecordRequest::default()
-    };
-    let void = v1::VoidRequest {
-        request_id: id(),
-        citizen: person(),
-        program: program(),
-        sale_request_id: id(),
-        sealed_citizen: None,
-    };
-    let list = v1::ListSalesRequest {
-        citizen: person(),
-        program: program(),
-        for_paper_list: false,
-    };
+    let id = || new_id(cluster);
+    let check = check_of(citizen(&citizens::number(CITIZEN)));
+    let (record, void) = (sale_of(cluster, CITIZEN), void_of(cluster, CITIZEN, &id()));
+    let (list, of_site) = (list_of(CITIZEN), v1::ListSiteSalesRequest::default());
     let receive = v1::ReceiveStockRequest {
         request_id: id(),
-        product: String::new(),
         quantity: 1,
         ..Default::default()
     };
@@ -99,13 +79,13 @@ async fn refusals(
         reason(stock.receive_stock(raw.request(receive)).await),
         reason(stock.set_notice(raw.request(notice)).await),
         reason(stock.get_stock(raw.request(v1::GetStockRequest {})).await),
-        reason(
-            stock
-                .list_site_sales(raw.request(v1::ListSiteSalesRequest::default()))
-                .await,
-        ),
+        reason(stock.list_site_sales(raw.request(of_site)).await),
         reason(slips.upload_slips(raw.request(no_slips)).await),
     ])
+}
+
+fn are_revoked(refused: &[Option<ErrorReason>]) -> bool {
+    refused == vec![Some(ErrorReason::DeviceRevoked); refused.len()]
 }
 
 async fn log_in(
@@ -125,10 +105,7 @@ async fn is_locked_out(
 ) -> anyhow::Result<bool> {
     for gateway in [0, 1] {
         let refused = refusals(cluster, gateway, token).await?;
-        let all = refused
-            .iter()
-            .all(|reason| *reason == Some(ErrorReason::DeviceRevoked));
-        if !all || log_in(cluster, gateway, identity).await.is_ok() {
+        if !are_revoked(&refused) || log_in(cluster, gateway, identity).await.is_ok() {
             return Ok(false);
         }
     }
@@ -143,8 +120,7 @@ async fn is_never_let_in(cluster: &Cluster, gateway: usize, token: &str) -> anyh
     loop {
         let refused = refusals(cluster, gateway, token).await?;
         ensure!(!refused.contains(&None), "let in: {refused:?}");
-        let mut reasons = refused.iter();
-        if reasons.all(|reason| *reason == Some(ErrorReason::DeviceRevoked)) {
+        if are_revoked(&refused) {
             return Ok(());
         }
     }
@@ -156,6 +132,25 @@ async fn is_unaffected(cluster: &Cluster, token: &str) -> anyhow::Result<()> {
         ensure!(refused.iter().all(Option::is_none), "{refused:?}");
     }
     Ok(())
+}
+
+/// The device's first slip, for a sale that it makes now.
+fn slip_of(
+    cluster: &Cluster,
+    device: &TerminalIdentity,
+    person: u64,
+    quantity: u32,
+) -> anyhow::Result<SignedSlip> {
+    let (key, env) = (cluster.sealing_key(), &cluster.env);
+    let sale = PaperSale {
+        request_id: new_request_id(env),
+        sequence: 1,
+        sold_at_ms: env.unix_ms(),
+        answered_at_ms: None,
+        sale: SaleRequest::new(citizens::national_id(person), program_id(), quantity),
+    };
+    let slip = SignedSlip::write_lines(&sale, &[], None, device, &key, env)?;
+    Ok(slip)
 }
 
 /// Uploads a slip of the stolen device from another terminal of the site.
@@ -173,11 +168,7 @@ fn a_stolen_terminal_is_locked_out_everywhere() {
     let options = ClusterOptions::new(PROGRAM).gateways(2);
     with_cluster(options, async |cluster| {
         let stolen = cluster.identity(0);
-        let successor = TerminalIdentity {
-            device: DeviceId::parse("till-2")?,
-            key: DeviceKey::generate(&cluster.env),
-            ..stolen.clone()
-        };
+        let successor = other_device(&stolen, "till-2")?;
         let operator = cluster.operator()?;
         let enroll = async |identity: &TerminalIdentity| {
             let request = identity.enrollment();
@@ -187,38 +178,18 @@ fn a_stolen_terminal_is_locked_out_everywhere() {
         enroll(&successor).await?;
         // The harness has enrolled one key at all its sites.
         let twin = cluster.identity(2);
-        let neighbour = TerminalIdentity {
-            site: twin.site,
-            key: DeviceKey::generate(&cluster.env),
-            ..successor.clone()
-        };
+        let neighbour = other_device(&twin, "till-2")?;
         enroll(&neighbour).await?;
         let token = log_in(cluster, 0, &stolen).await?;
         let twin_token = log_in(cluster, 1, &twin).await?;
         let same_site = log_in(cluster, 0, &successor).await?;
         let other_site = log_in(cluster, 1, &neighbour).await?;
-        let sold_before = PaperSale {
-            request_id: new_request_id(&cluster.env),
-            sequence: 1,
-            sold_at_ms: cluster.env.unix_ms(),
-            answered_at_ms: None,
-            sale: SaleRequest::new(citizens::national_id(CITIZEN + 1), program_id(), 1),
-        };
-        let key = cluster.sealing_key();
-        let slip = SignedSlip::write(&sold_before, &stolen, &key, &cluster.env)?;
-        let sold_by_twin = PaperSale {
-            request_id: new_request_id(&cluster.env),
-            sale: SaleRequest::new(citizens::national_id(CITIZEN + 3), program_id(), 1),
-            ..sold_before
-        };
-        let twin_slip = SignedSlip::write(&sold_by_twin, &twin, &key, &cluster.env)?;
+        let slip = slip_of(cluster, &stolen, CITIZEN + 1, 1)?;
+        let twin_slip = slip_of(cluster, &twin, CITIZEN + 3, 1)?;
 
-        let cli = cluster.cli();
-        let device = stolen.device.to_string();
-        let named = ["--site", SITES[0], "--device", &device];
-        let revoke = ["admin", "device", "revoke", "--reason", "stolen"];
-        let revoke = [&revoke[..], &named].concat();
-        let revoked = cli.run(0, &revoke)?;
+        let (site, device) = (stolen.site, &stolen.device);
+        let revoke = format!("admin device revoke --reason stolen --site {site} --device {device}");
+        let revoked = cluster.ok(&revoke)?;
         let revoked_at = cluster.env.monotonic();
         ensure!(
             revoked["other_sites"]["count"] == SITES.len() - 1,
@@ -247,7 +218,7 @@ fn a_stolen_terminal_is_locked_out_everywhere() {
         }
         is_unaffected(cluster, &same_site).await?;
 
-        let again = cli.run(0, &revoke)?;
+        let again = cluster.ok(&revoke)?;
         ensure!(again["revocation"] == revoked["revocation"], "{again}");
         ensure!(again["other_sites"] == revoked["other_sites"], "{again}");
         let elsewhere = TerminalIdentity {
@@ -264,33 +235,26 @@ fn a_stolen_terminal_is_locked_out_everywhere() {
                 other => anyhow::bail!("a revoked key was enrolled again: {other:?}"),
             }
         }
-        let listed = cli.run(0, &["admin", "device", "list", "--site", SITES[0]])?;
-        ensure!(
-            listed["devices"].as_array().map(Vec::len) == Some(2),
-            "{listed}"
-        );
+        let listed = cluster.ok(&format!("admin device list --site {site}"))?;
+        ensure!(rows(&listed["devices"]).count() == 2, "{listed}");
+        let listed = cluster.ok(&format!("admin device list --site {}", twin.site))?;
+        listed.has(json!({"devices/0/revocation/reason": "stolen"}))?;
 
-        let terminal = Terminal::new(cluster.connection(0)?, successor);
-        let outcome = upload(&terminal, &slip).await?;
-        ensure!(outcome == v1::SlipOutcome::NotDecided, "{outcome:?}");
-        let accept = ["admin", "device", "accept-slips"];
-        cli.run(0, &[&accept[..], &named].concat())?;
-        let outcome = upload(&terminal, &slip).await?;
-        ensure!(outcome == v1::SlipOutcome::Accepted, "{outcome:?}");
-
-        let at_twin = ["--site", twin.site.as_str(), "--device", &device];
-        let listed = cli.run(0, &[&["admin", "device", "list"], &at_twin[..2]].concat())?;
-        ensure!(
-            listed["devices"][0]["revocation"]["reason"] == "stolen",
-            "{listed}"
-        );
-        let terminal = Terminal::new(cluster.connection(0)?, neighbour);
-        let outcome = upload(&terminal, &twin_slip).await?;
-        ensure!(outcome == v1::SlipOutcome::NotDecided, "{outcome:?}");
-        cli.run(0, &[&accept[..], &at_twin].concat())?;
-        let outcome = upload(&terminal, &twin_slip).await?;
-        ensure!(outcome == v1::SlipOutcome::Accepted, "{outcome:?}");
-        cli.run(0, &["admin", "verify"])?;
+        for (uploader, slip) in [(successor, slip), (neighbour, twin_slip)] {
+            let site = uploader.site;
+            let terminal = Terminal::new(cluster.connection(0)?, uploader);
+            let outcome = upload(&terminal, &slip).await?;
+            ensure!(
+                outcome == v1::SlipOutcome::NotDecided,
+                "{site}: {outcome:?}"
+            );
+            cluster.ok(&format!(
+                "admin device accept-slips --site {site} --device {device}"
+            ))?;
+            let outcome = upload(&terminal, &slip).await?;
+            ensure!(outcome == v1::SlipOutcome::Accepted, "{site}: {outcome:?}");
+        }
+        cluster.ok("admin verify")?;
         Ok(())
     });
 }
@@ -300,10 +264,8 @@ fn a_stolen_terminal_is_locked_out_everywhere() {
 #[test]
 fn a_till_with_a_code_works_like_any_other() {
     with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
-        let cli = cluster.cli();
-        let issue = ["admin", "device", "code", "--site", SITES[0]];
-        let issued = cli.run(0, &issue)?;
-        ensure!(issued["device_id"] == "till-2", "{issued}");
+        let issued = cluster.ok(&format!("admin device code --site {}", SITES[0]))?;
+        issued.has(json!({"device_id": "till-2"}))?;
         let code = issued["code"].as_str().context("a code")?;
         let channel = channel_to(cluster, 0).await?;
         let enroll = async |key: &DeviceKey| {
@@ -315,11 +277,7 @@ fn a_till_with_a_code_works_like_any_other() {
                 .enroll_with_code(request)
                 .await
         };
-        let identity = TerminalIdentity {
-            device: DeviceId::parse("till-2")?,
-            key: DeviceKey::generate(&cluster.env),
-            ..cluster.identity(0)
-        };
+        let identity = other_device(&cluster.identity(0), "till-2")?;
         for _ in 0..2 {
             let enrolled = enroll(&identity.key).await?.into_inner();
             ensure!(enrolled.site_code == SITES[0] && enrolled.device_id == "till-2");
@@ -327,24 +285,15 @@ fn a_till_with_a_code_works_like_any_other() {
         let second = reason(enroll(&DeviceKey::generate(&cluster.env)).await);
         ensure!(second == Some(ErrorReason::InvalidField), "{second:?}");
 
-        let sale = PaperSale {
-            request_id: new_request_id(&cluster.env),
-            sequence: 1,
-            sold_at_ms: cluster.env.unix_ms(),
-            answered_at_ms: None,
-            sale: SaleRequest::new(citizens::national_id(CITIZEN + 2), program_id(), 2),
-        };
-        let slip = SignedSlip::write(&sale, &identity, &cluster.sealing_key(), &cluster.env)?;
+        let slip = slip_of(cluster, &identity, CITIZEN + 2, 2)?;
         let slip = v1::Slip::decode(&*slip.to_bytes())?;
         let raw = Raw::log_in_as(&identity, channel.clone()).await?;
         let mut slips = SlipsClient::new(channel.clone());
         let request = v1::HandInSlipsRequest {
             slips: vec![slip.clone(); 2],
         };
-        let mut answers = slips
-            .hand_in_slips(raw.request(request))
-            .await?
-            .into_inner();
+        let answers = slips.hand_in_slips(raw.request(request)).await?;
+        let mut answers = answers.into_inner();
         let mut outcomes = Vec::new();
         while let Some(answer) = answers.message().await? {
             outcomes.push(answer.outcome());
@@ -365,6 +314,6 @@ fn a_till_with_a_code_works_like_any_other() {
         };
         let voided = raw.ration().void(raw.request(void)).await?.into_inner();
         ensure!(voided.voided && voided.quantity == 2, "{voided:?}");
-        cluster.verify().await.map(|_| ())
+        cluster.verify().await.map(drop)
     });
 }

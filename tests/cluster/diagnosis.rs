@@ -8,9 +8,14 @@ use quorate_harness::{
     cluster::{Cluster, ClusterOptions, SITES},
     with_cluster,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::PROGRAM;
+use crate::{
+    PROGRAM,
+    checks::{Fields as _, Text as _, soon},
+    commands::{Commands as _, path_in, saved, words},
+    station::rows,
+};
 
 /// Without it, root would check as the user of an installed package.
 pub(crate) fn user() -> anyhow::Result<String> {
@@ -18,17 +23,17 @@ pub(crate) fn user() -> anyhow::Result<String> {
     Ok(String::from_utf8(id)?.trim().to_owned())
 }
 
-/// The findings for one configuration, each as `check verdict: detail`.
+/// The findings for the first configuration of a report, each as `check verdict: detail`.
+pub(crate) fn findings(report: &Value) -> String {
+    let line = |it: &Value| format!("{} {}: {}\n", it["check"], it["verdict"], it["detail"]);
+    String::from_iter(rows(&report["processes"][0]["findings"]).map(line)).replace('"', "")
+}
+
 fn doctor(cluster: &Cluster, code: i32, config: &str) -> anyhow::Result<String> {
     let config = cluster.path(config).display().to_string();
     let arguments = ["doctor", "--user", &user()?, "--config", &config];
     let report = cluster.cli().run(code, &arguments)?;
-    let findings = report["processes"][0]["findings"]
-        .as_array()
-        .into_iter()
-        .flatten();
-    let line = |it: &Value| format!("{} {}: {}\n", it["check"], it["verdict"], it["detail"]);
-    Ok(findings.map(line).collect::<String>().replace('"', ""))
+    Ok(findings(&report))
 }
 
 #[test]
@@ -41,15 +46,9 @@ fn the_doctor_passes_a_sound_process_and_names_each_mistake() {
     with_cluster(options, async |cluster| {
         cluster.await_whole().await?;
         let found = doctor(cluster, 0, "node-1/node.toml")?;
-        for words in [
-            "runs with this configuration",
-            "accepts this process",
-            "clock ok: it agrees",
-            "is this node's",
-            "sync_time",
-        ] {
-            ensure!(found.contains(words), "{words}: {found}");
-        }
+        found.says("runs with this configuration")?;
+        found.says("accepts this process")?.says("sync_time")?;
+        found.says("clock ok: it agrees")?.says("is this node's")?;
         let found = doctor(cluster, 0, "gateway-1/gateway.toml")?;
         ensure!(
             found.matches("accepts this process").count() == 3,
@@ -58,22 +57,13 @@ fn the_doctor_passes_a_sound_process_and_names_each_mistake() {
 
         cluster.node(1).kill();
         let found = doctor(cluster, 0, "node-2/node.toml")?;
-        ensure!(found.contains("no node listens there yet"), "{found}");
-        let both = ["node-1/node.toml", "gateway-1/gateway.toml"]
-            .map(|it| cluster.path(it).display().to_string());
-        let arguments = [
-            "doctor",
-            "--user",
-            &user()?,
-            "--config",
-            &both[0],
-            "--config",
-            &both[1],
-        ];
-        cluster.cli().run(0, &arguments)?;
+        found.says("no node listens there yet")?;
+        let (node, gateway) = ("node-1/node.toml", "gateway-1/gateway.toml");
+        let both = [node, gateway].map(|file| format!("--config {}", cluster.path(file).display()));
+        cluster.ok(&format!("doctor --user {} {}", user()?, both.join(" ")))?;
         let squatter = TcpListener::bind(cluster.node_listens_at(1))?;
         let found = doctor(cluster, 6, "node-1/node.toml")?;
-        ensure!(found.contains("ports failed: `listen`"), "{found}");
+        found.says("ports failed: `listen`")?;
         drop(squatter);
 
         let sound = fs::read_to_string(cluster.path("node-1/node.toml"))?;
@@ -91,15 +81,12 @@ fn the_doctor_passes_a_sound_process_and_names_each_mistake() {
                 "an address is `host:port`",
             ),
         ] {
-            fs::write(
-                cluster.path("node-1/wrong.toml"),
-                sound.replacen(right, wrong, 1),
-            )?;
+            let mistaken = sound.replacen(right, wrong, 1);
+            saved(cluster, "node-1/wrong.toml", &mistaken)?;
             let found = doctor(cluster, 6, "node-1/wrong.toml")?;
             ensure!(found.contains(words), "{wrong}: {found}");
         }
-        let found = doctor(cluster, 6, "context.toml")?;
-        ensure!(found.contains("neither a node's"), "{found}");
+        doctor(cluster, 6, "context.toml")?.says("neither a node's")?;
         Ok(())
     });
 }
@@ -108,38 +95,18 @@ fn the_doctor_passes_a_sound_process_and_names_each_mistake() {
 fn a_support_bundle_has_no_id_or_secret_and_needs_no_running_cluster() {
     with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
         cluster.await_whole().await?;
-        let path = |name: &str| cluster.path(name).display().to_string();
-        let (id, pepper) = (
-            citizens::number(1),
-            fs::read_to_string(path("secrets/pepper"))?
-                .trim()
-                .to_owned(),
-        );
+        let path = |name: &str| path_in(cluster, name);
+        let id = citizens::number(1);
+        let pepper = fs::read_to_string(path("secrets/pepper"))?;
+        let pepper = pepper.trim();
         let key = fs::read_to_string(path("gateway-1/gateway.key"))?;
         let log = format!("{}{id}\n{pepper}\n{key}", cluster.gateways[0].log());
-        let [log_file, node, gateway, first, second] = [
-            "mixed.log",
-            "node-1/node.toml",
-            "gateway-1/gateway.toml",
-            "first.tar.gz",
-            "second.tar.gz",
-        ]
-        .map(path);
-        fs::write(&log_file, log)?;
-        let command = [
-            "admin",
-            "support-bundle",
-            "--log-file",
-            &log_file,
-            "--config",
-            &node,
-            "--config",
-            &gateway,
-            "--to",
-        ];
-        let to = |file| [&command[..], &[file]].concat();
-
-        let contents = cluster.cli().run(0, &to(&first))?;
+        let [node, gateway] = ["node-1/node.toml", "gateway-1/gateway.toml"].map(path);
+        let [first, second] = ["first.tar.gz", "second.tar.gz"].map(path);
+        let log_file = saved(cluster, "mixed.log", &log)?;
+        let files = format!("--log-file {log_file} --config {node} --config {gateway}");
+        let to = |file| format!("admin support-bundle {files} --to {file}");
+        let contents = cluster.ok(&to(&first))?;
         ensure!(contents["missing"] == serde_json::json!([]), "{contents}");
         let text = String::from_utf8(Command::new("tar").args(["-xOzf", &first]).output()?.stdout)?;
         for words in [
@@ -151,17 +118,15 @@ fn a_support_bundle_has_no_id_or_secret_and_needs_no_running_cluster() {
         ] {
             ensure!(text.contains(words), "{words} is missing");
         }
-        let secrets = [&id, pepper.trim()].into_iter().chain(key.lines());
+        let secrets = [&id, pepper].into_iter().chain(key.lines());
         for secret in secrets {
             ensure!(!text.contains(secret), "it has {secret}");
         }
-        let refusal = cluster.cli().error(2, &to(&first))?;
-        ensure!(refusal.contains("exists"), "{refusal}");
+        cluster.refuses(&to(&first), "exists")?;
 
         fs::remove_file(cluster.context())?;
-        let contents = cluster.cli().run(0, &to(&second))?;
-        ensure!(contents["missing"][0]["name"] == "cluster", "{contents}");
-        Ok(())
+        let contents = cluster.ok(&to(&second))?;
+        contents.has(json!({"missing/0/name": "cluster"}))
     });
 }
 
@@ -169,40 +134,19 @@ fn a_support_bundle_has_no_id_or_secret_and_needs_no_running_cluster() {
 fn sites_are_listed_with_their_status() {
     with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
         let cli = cluster.cli();
-        let abroad = cluster.path("abroad.csv");
-        fs::write(
-            &abroad,
-            "code,type,name,addr,latitude,longitude,region\nlima-1,01,Grifo,Avenida 1,-12.05,-77.04,Lima\n",
-        )?;
-        cli.run(
-            0,
-            &["admin", "sites", "import", &abroad.display().to_string()],
-        )?;
-        cli.run(0, &["admin", "sites", "close", SITES[1]])?;
-        let is_closed = async |_: &_| {
-            let sites = cli.run(0, &["admin", "site", "list"]);
-            sites.is_ok_and(|sites| {
-                sites[1]["closed"] == true
-                    && sites[3]["site"]["code"] == SITES[3]
-                    && sites.to_string().contains("Lima")
-            })
+        let abroad = "code,type,name,addr,latitude,longitude,region\nlima-1,01,Grifo,Avenida 1,-12.05,-77.04,Lima\n";
+        let abroad = saved(cluster, "abroad.csv", abroad)?;
+        cli.ok(&format!("admin sites import {abroad}"))?;
+        cli.ok(&format!("admin sites close {}", SITES[1]))?;
+        let is_listed = || {
+            let sites = cli.ok("admin site list")?;
+            sites.says("Lima")?;
+            sites.has(json!({"1/closed": true, "3/site/code": SITES[3]}))
         };
-        cluster.await_status("the list has it", is_closed).await?;
-        let (csv, file) = (
-            cli.output(&["admin", "sites", "list", "--format", "csv"])?,
-            cluster.path("sites.csv"),
-        );
-        fs::write(&file, csv.stdout)?;
-        let imported = cli.run(
-            0,
-            &["admin", "sites", "import", &file.display().to_string()],
-        )?;
-        ensure!(
-            imported["added"] == 0
-                && imported["replaced"] == 0
-                && imported["left_out"] == serde_json::json!([]),
-            "{imported}"
-        );
-        Ok(())
+        soon(is_listed).await?;
+        let csv = cli.output(&words("admin sites list --format csv"))?.stdout;
+        let file = saved(cluster, "sites.csv", str::from_utf8(&csv)?)?;
+        let imported = cli.ok(&format!("admin sites import {file}"))?;
+        imported.has(json!({"added": 0, "replaced": 0, "left_out": []}))
     });
 }

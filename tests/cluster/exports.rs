@@ -3,16 +3,17 @@
 use std::{fs, time::Duration};
 
 use anyhow::{Context as _, Result, ensure};
-use quorate_harness::{cluster::Cluster, http, with_cluster};
+use quorate_harness::{cluster::Cluster, http};
 use quorate_proto::admin::Site;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::station::Station;
+use crate::{
+    checks::{Fields as _, Text as _, soon},
+    commands::{Commands as _, path_in, saved},
+    station::{Station, with_station},
+};
 
 const ISLANDS: &str = "अंडमान और निकोबार द्वीपसमूह";
-
-/// How often a gateway's list is read, a tenth of a second apart, until it has the sites.
-const LIST_ATTEMPTS: usize = 300;
 
 /// As the API accepts them. The reader would clean some of these up.
 fn awkward_sites() -> Vec<Site> {
@@ -54,49 +55,20 @@ async fn exported(cluster: &Cluster, station: &Station) -> Result<String> {
     operator
         .import_sites(&sites, Duration::from_secs(60), |_| {})
         .await?;
-    listed(cluster, station, |list| {
-        sites
-            .iter()
-            .all(|it| list.contains(&format!("{},04,", it.code)))
-    })
-    .await
-}
-
-async fn listed(
-    cluster: &Cluster,
-    station: &Station,
-    has_all: impl Fn(&str) -> bool,
-) -> Result<String> {
-    until(
-        cluster,
-        || station.text("admin sites list --format csv"),
-        has_all,
-    )
-    .await
+    for site in &sites {
+        listed(station, &format!("{},04,", site.code)).await?;
+    }
+    station.text("admin sites list --format csv")
 }
 
 /// A gateway's lists follow an import with a delay.
-async fn until(
-    cluster: &Cluster,
-    read: impl Fn() -> Result<String>,
-    has_all: impl Fn(&str) -> bool,
-) -> Result<String> {
-    for _ in 0..LIST_ATTEMPTS {
-        let list = read()?;
-        if has_all(&list) {
-            return Ok(list);
-        }
-        cluster.env.sleep(Duration::from_millis(100)).await;
-    }
-    anyhow::bail!("the gateway does not list the sites")
+async fn listed(station: &Station, code: &str) -> Result<()> {
+    let list = || station.text("admin sites list --format csv");
+    soon(|| list()?.says(code).map(drop)).await
 }
 
 fn changes_nothing(report: &Value, rows: usize) -> Result<()> {
-    ensure!(
-        report["unchanged"] == rows && report["added"] == 0 && report["replaced"] == 0,
-        "{report}"
-    );
-    Ok(())
+    report.has(json!({"unchanged": rows, "added": 0, "replaced": 0}))
 }
 
 fn rows(table: &str) -> usize {
@@ -105,95 +77,63 @@ fn rows(table: &str) -> usize {
 
 #[test]
 fn every_export_is_read_again_without_a_change() {
-    with_cluster(Station::options(), async |cluster| {
-        let station = Station::open(cluster).await?;
+    with_station(async |cluster, station| {
         let list = exported(cluster, &station).await?;
-        let (address, path) = (
-            cluster.public_address(1),
-            "/v1/sites?format=csv&per_page=100",
-        );
-        let has_all = |public: &str| public.lines().count() == list.lines().count();
-        let public = until(cluster, || Ok(http::get(&address, path)?.1), has_all).await?;
+        let path = "/v1/sites?format=csv&per_page=100";
+        let public = soon(|| {
+            let (_, public) = http::get(&cluster.public_address(1), path)?;
+            ensure!(rows(&public) == rows(&list), "{public}");
+            Ok(public)
+        });
+        let public = public.await?;
         // For a site without a region, the public list has the province of its Korean address.
         let public: String = public
             .split_inclusive('\n')
             .filter(|it| !it.starts_with("C3,"))
             .collect();
         for table in [&list, &public] {
-            let report = station.with_file(0, "admin sites import", "sites.csv", table)?;
+            let report = station.import_sites(table)?;
             changes_nothing(&report, rows(table))?;
         }
 
-        let path = |name: &str| cluster.path(name).display().to_string();
+        let [codes, again] = ["codes.csv", "again.csv"].map(|name| path_in(cluster, name));
         let tills = station.text("admin report tills --without-till --format csv")?;
-        let line = format!("admin device codes --csv {} --from", path("codes.csv"));
+        let line = format!("admin device codes --csv {codes} --from");
         let issued = station.with_file(0, &line, "tills.csv", &tills)?;
         ensure!(
             rows(&tills) >= 5 && issued["codes"] == rows(&tills),
             "{issued}"
         );
-        let line = format!(
-            "admin device codes --csv {} --from {}",
-            path("again.csv"),
-            path("codes.csv")
-        );
-        station.run(0, &line)?;
-        ensure!(fs::read(path("again.csv"))? == fs::read(path("codes.csv"))?);
-        let line = format!(
-            "admin device withdraw --reason lost --from {}",
-            path("codes.csv")
-        );
-        ensure!(station.run(0, &line)?["withdrawn"] == rows(&tills));
+        station.ok(&format!("admin device codes --csv {again} --from {codes}"))?;
+        ensure!(fs::read(again)? == fs::read(&codes)?);
+        let line = format!("admin device withdraw --reason lost --from {codes}");
+        ensure!(station.ok(&line)?["withdrawn"] == rows(&tills));
         Ok(())
     });
 }
 
 #[test]
 fn an_export_that_has_lost_zeros_or_a_column_changes_no_site() {
-    with_cluster(Station::options(), async |cluster| {
-        let station = Station::open(cluster).await?;
+    with_station(async |cluster, station| {
         let list = exported(cluster, &station).await?;
-        let saved = list.replace("0145089902,04", "145089902,4");
-        let path = cluster.path("saved.csv");
-        fs::write(&path, &saved)?;
-        let line = format!("admin sites import {}", path.display());
-        let error = station.error(2, &line)?;
-        ensure!(
-            error.contains("145089902 for 0145089902") && error.contains("--similar-codes"),
-            "{error}"
-        );
-        changes_nothing(
-            &station.run(0, &format!("{line} --similar-codes same"))?,
-            rows(&list),
-        )?;
+        let without_zeros = list.replace("0145089902,04", "145089902,4");
+        let path = saved(cluster, "saved.csv", &without_zeros)?;
+        let line = format!("admin sites import {path}");
+        let error = station.refusal(&line)?;
+        error.says("145089902 for 0145089902")?;
+        error.says("--similar-codes")?;
+        let report = station.ok(&format!("{line} --similar-codes same"))?;
+        changes_nothing(&report, rows(&list))?;
 
-        let line = format!(
-            "admin device withdraw --reason lost --from {}",
-            path.display()
-        );
-        let left_out = station.run(2, &line)?["left_out"].to_string();
-        ensure!(
-            left_out.contains("a spreadsheet has removed them"),
-            "{left_out}"
-        );
+        let line = format!("admin device withdraw --reason lost --from {path}");
+        let left_out = station.exits(2, &line)?["left_out"].to_string();
+        left_out.says("a spreadsheet has removed them")?;
 
-        let (head, row) = (
-            "code,type,name,addr,latitude,longitude",
-            "E5,01,Bodega,Calle 5,,",
-        );
-        station.with_file(
-            0,
-            "admin sites import",
-            "one.csv",
-            &format!("{head},region\n{row},{ISLANDS}\n"),
-        )?;
-        listed(cluster, &station, |list| list.contains("E5,")).await?;
-        let report = station.with_file(
-            0,
-            "admin sites import",
-            "one.csv",
-            &format!("{head}\n{row}\n"),
-        )?;
+        let head = "code,type,name,addr,latitude,longitude";
+        let row = "E5,01,Bodega,Calle 5,,";
+        station.import_sites(&format!("{head},region\n{row},{ISLANDS}\n"))?;
+        listed(&station, "E5,").await?;
+        let report = station.import_sites(&format!("{head}\n{row}\n"))?;
         changes_nothing(&report, 1).context("the region is kept")
     });
 }

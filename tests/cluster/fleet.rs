@@ -12,9 +12,14 @@ use quorate_proto::{
     status::{ErrorReason, reason_of},
     v1::{EnrollWithCodeRequest, sessions_client::SessionsClient},
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::{PROGRAM, wire::channel_to};
+use crate::{
+    PROGRAM,
+    checks::{Fields as _, Text as _},
+    commands::{Commands as _, saved},
+    wire::channel_to,
+};
 
 /// More than one call takes.
 const STATIONS: usize = 300;
@@ -26,9 +31,7 @@ fn admin(cluster: &Cluster, code: i32, words: &str) -> Result<Value> {
         _ => word.to_owned(),
     };
     let words: Vec<_> = format!("admin {words}").split(' ').map(word).collect();
-    cluster
-        .cli()
-        .run(code, &Vec::from_iter(words.iter().map(String::as_str)))
+    cluster.exits(code, &words.join(" "))
 }
 
 /// Whether a new till can register with the code.
@@ -79,15 +82,8 @@ fn codes_of_one_site_are_for_different_tills_until_they_are_withdrawn() {
         ensure!(admin(cluster, 0, &withdraw)?["withdrawn"] == 1);
         ensure!(!enrols(cluster, &issued[2].1).await?);
         ensure!(!enrols(cluster, "nowhere-0000-0000-0000").await?);
-        let unknown = [
-            "admin", "device", "withdraw", "--site", "nowhere", "--reason", "lost",
-        ];
-        ensure!(
-            cluster
-                .cli()
-                .error(2, &unknown)?
-                .contains("no site nowhere")
-        );
+        let unknown = cluster.refusal("admin device withdraw --site nowhere --reason lost")?;
+        unknown.says("no site nowhere")?;
         admin(cluster, 0, "verify").map(drop)
     });
 }
@@ -97,35 +93,22 @@ fn a_fleet_gets_its_codes_from_one_command_that_can_be_repeated() {
     with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
         let stations = (0..STATIONS).map(|it| format!("Road {it},F{it:03},,,Station {it},01\n"));
         let stations = String::from_iter(stations);
-        fs::write(
-            cluster.path("fleet.csv"),
-            format!("addr,code,latitude,longitude,name,type\n{stations}"),
-        )?;
+        let table = format!("addr,code,latitude,longitude,name,type\n{stations}");
+        saved(cluster, "fleet.csv", &table)?;
         admin(cluster, 0, "sites import fleet.csv")?;
         ensure!(rows(cluster, "report tills --without-till")?.len() == STATIONS);
 
         // What an interrupted run leaves.
-        fs::write(
-            cluster.path("some.csv"),
-            "code;tills\nF000;2\nnowhere;1\nF001;many\n",
-        )?;
-        let some = admin(
-            cluster,
-            2,
-            "device codes --from some.csv --csv part.csv --days 30",
-        )?;
-        ensure!(some["codes"] == 2 && some["left_out_count"] == 2, "{some}");
+        let some = "code;tills\nF000;2\nnowhere;1\nF001;many\n";
+        saved(cluster, "some.csv", some)?;
+        let issue = "device codes --from some.csv --csv part.csv --days 30";
+        let some = admin(cluster, 2, issue)?;
+        some.has(json!({"codes": 2, "left_out_count": 2}))?;
 
         let issue = "device codes --from fleet.csv --tills 3 --days 30 --url https://example.org";
-        let all = admin(
-            cluster,
-            0,
-            &format!("{issue} --csv first.csv --html letters.html"),
-        )?;
-        ensure!(
-            all["codes"] == 3 * STATIONS && all["reprinted"] == 2,
-            "{all}"
-        );
+        let with_letters = format!("{issue} --csv first.csv --html letters.html");
+        let all = admin(cluster, 0, &with_letters)?;
+        all.has(json!({"codes": 3 * STATIONS, "reprinted": 2}))?;
         let codes = codes_in(cluster, "first.csv")?;
         ensure!(BTreeSet::from_iter(&codes).len() == 3 * STATIONS);
         ensure!(codes[..2] == codes_in(cluster, "part.csv")?);
@@ -133,13 +116,8 @@ fn a_fleet_gets_its_codes_from_one_command_that_can_be_repeated() {
         ensure!(letters.matches("<article>").count() == STATIONS);
         ensure!(letters.matches("<svg").count() == codes.len() && letters.contains(&codes[7]));
         let audit = rows(cluster, "audit list")?;
-        ensure!(
-            audit
-                .iter()
-                .filter(|it| it["action"] == "issue-enrollment-code")
-                .count()
-                == 3
-        );
+        let is_issue = |entry: &&Value| entry["action"] == "issue-enrollment-code";
+        ensure!(audit.iter().filter(is_issue).count() == 3);
 
         ensure!(enrols(cluster, &codes[0]).await?);
         let again = admin(cluster, 0, &format!("{issue} --csv second.csv"))?;
@@ -150,19 +128,13 @@ fn a_fleet_gets_its_codes_from_one_command_that_can_be_repeated() {
             waiting.len() == STATIONS - 1 && waiting[0]["open_codes"][2]["device_id"] == "till-3"
         );
 
-        let withdrawn = admin(
-            cluster,
-            0,
-            "device withdraw --from first.csv --reason misprinted",
-        )?;
+        let withdraw = "device withdraw --from first.csv --reason misprinted";
+        let withdrawn = admin(cluster, 0, withdraw)?;
         ensure!(withdrawn["withdrawn"] == 3 * STATIONS - 1, "{withdrawn}");
         ensure!(rows(cluster, "report tills --open-codes")?.is_empty());
         admin(cluster, 0, "sites close F001")?;
         let rest = admin(cluster, 0, "device codes --all --days 30 --csv third.csv")?;
-        ensure!(
-            rest["codes"] == STATIONS - 2 && rest["sites_closed"] == 1,
-            "{rest}"
-        );
+        rest.has(json!({"codes": STATIONS - 2, "sites_closed": 1}))?;
         ensure!(!enrols(cluster, &codes[6]).await?);
         ensure!(enrols(cluster, &codes_in(cluster, "third.csv")?[0]).await?);
         admin(cluster, 0, "verify").map(drop)

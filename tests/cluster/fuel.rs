@@ -1,10 +1,10 @@
 //! A day at a filling station, through the commands: cards, decimals, settlements, an outage, and a list on paper.
 
-use std::{fs, path::Path};
+use std::fs;
 
 use anyhow::{Context as _, ensure};
 use data_encoding::BASE64;
-use quorate_client::{AdminClient, Context, NationalId, TIME_LIMIT, new_request_id};
+use quorate_client::{Context, NationalId, new_request_id};
 use quorate_harness::{
     cli::Cli,
     cluster::{Cluster, ClusterOptions},
@@ -12,10 +12,15 @@ use quorate_harness::{
     shelves::drained,
     with_cluster,
 };
-use quorate_proto::admin::IssueCardsRequest;
-use serde_json::{Value, json};
+use serde_json::json;
 
-use crate::PROGRAM;
+use crate::{
+    PROGRAM,
+    checks::{Fields as _, Text as _, verify_at_rest},
+    commands::{Commands as _, saved, under_program},
+    setup::local,
+    station::{ensure_left, request, rows},
+};
 
 /// The window rolls, so that the test does not depend on the day on which it runs.
 const FUEL: &str = "\
@@ -35,181 +40,93 @@ rules:
 fn a_day_at_a_filling_station() {
     with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
         give_card_keys(cluster).await?;
-        let admin = Cli::new(Path::new(PROGRAM), &cluster.path("context.toml"));
-        let file = cluster.path("fuel.yaml");
-        fs::write(&file, FUEL)?;
-        admin.run(
-            0,
-            &[
-                "admin",
-                "program",
-                "apply",
-                "--now",
-                &file.to_string_lossy(),
-            ],
-        )?;
-        cluster.await_whole().await?;
-        let context = fs::read_to_string(cluster.path("context.toml"))?;
-        let lines = context.lines().filter(|it| !it.starts_with("program = "));
-        let path = cluster.path("station.toml");
-        fs::write(
-            &path,
-            format!(
-                "program = \"fuel\"\n{}",
-                lines.collect::<Vec<_>>().join("\n")
-            ),
-        )?;
-        let cli = Cli::new(Path::new(PROGRAM), &path);
+        let cli = under_program(cluster, "fuel", FUEL, "").await?;
 
-        run(&cli, 0, "stock receive 1000.5")?;
-        run(&cli, 0, "stock receive 500 --product diesel")?;
+        cli.ok("stock receive 1000.5")?;
+        cli.ok("stock receive 500 --product diesel")?;
         online(&cli)?;
         through_an_outage(cluster, &cli).await?;
         a_list_is_typed_in(cluster, &cli)?;
 
         drained(cluster).await?;
-        let shown = run(&cli, 0, "stock show --program fuel")?;
+        let shown = cli.ok("stock show --program fuel")?;
         let on_hand = |product: &str| {
-            let mut products = shown["products"].as_array().into_iter().flatten();
-            products
-                .find(|it| it["product"] == product)
-                .map(|it| it["decimal"]["on_hand"].clone())
+            let found = rows(&shown["products"]).find(|it| it["product"] == product);
+            found.map(|it| it["decimal"]["on_hand"].clone())
         };
         // Petrol: 20 and 1 online; 7.5, 7.52, 4 and 2.25 in the outage; 3.5 on the list. Diesel: 12.345 online, 1 on the list.
         ensure!(on_hand("petrol") == Some(json!("954.73")), "{shown}");
         ensure!(on_hand("diesel") == Some(json!("486.655")), "{shown}");
-        let counted = run(&cli, 0, "stock count 954.5")?;
-        ensure!(counted["decimal_delta"] == "-0.23", "{counted}");
+        let counted = cli.ok("stock count 954.5")?;
+        counted.has(json!({"decimal_delta": "-0.23"}))?;
         sales_of_other_tills_are_finished(cluster, &cli)?;
         a_line_of_a_list_settles_an_open_sale(cluster, &cli)?;
         a_line_may_repeat_the_slip_of_a_card(cluster, &cli)?;
-        drained(cluster).await?;
-        cluster.verify().await.map(|_| ())
+        verify_at_rest(cluster).await
     });
 }
 
-/// Runs a command whose arguments have no spaces.
-fn run(cli: &Cli, code: i32, line: &str) -> anyhow::Result<Value> {
-    cli.run(code, &line.split(' ').collect::<Vec<_>>())
-}
-
-fn sale(sold: &Value) -> anyhow::Result<&str> {
-    sold["request_id"].as_str().context("no request id")
-}
-
-fn ensure_left(cli: &Cli, holder: &str, litres: &str) -> anyhow::Result<()> {
-    let output = cli.output(&["check", holder, "--qty", "0.001"])?;
-    let verdict: Value = serde_json::from_slice(&output.stdout)?;
-    ensure!(
-        verdict["lines"][0]["remaining"] == litres,
-        "not {litres}: {verdict}"
-    );
-    Ok(())
-}
-
 fn online(cli: &Cli) -> anyhow::Result<()> {
-    let sold = run(cli, 0, "sell cab-1111 --product diesel --qty 30 --or-less")?;
-    ensure!(sold["verdict"]["lines"][0]["quantity"] == "15", "{sold}");
+    let sold = cli.ok("sell cab-1111 --product diesel --qty 30 --or-less")?;
+    sold.has(json!({"verdict/lines/0/quantity": "15"}))?;
     let settle = format!(
         "settle CAB1111 --sale {} --product diesel --qty 12.345",
-        sale(&sold)?
+        request(&sold)?
     );
-    let settled = run(cli, 0, &settle)?;
-    ensure!(settled["lines"][0]["remaining"] == "2.655", "{settled}");
-    run(
-        cli,
-        0,
-        &format!("{settle} --request-id {}", sale(&settled)?),
-    )?;
-    let again = run(cli, 3, &settle)?;
-    ensure!(
-        again["refusal"] == "SETTLE_REFUSAL_ALREADY_SETTLED",
-        "{again}"
-    );
+    let settled = cli.ok(&settle)?;
+    settled.has(json!({"lines/0/remaining": "2.655"}))?;
+    cli.ok(&format!("{settle} --request-id {}", request(&settled)?))?;
+    let again = cli.exits(3, &settle)?;
+    again.has(json!({"refusal": "SETTLE_REFUSAL_ALREADY_SETTLED"}))?;
 
-    run(cli, 3, "sell CAB1111 --line petrol=2 --line diesel=1")?;
-    let basket = run(cli, 0, "sell CAB1111 --line petrol=2 --line diesel=0.5")?;
-    run(cli, 0, &format!("void CAB1111 --sale {}", sale(&basket)?))?;
-    run(cli, 0, "sell CAB1111")?;
+    cli.exits(3, "sell CAB1111 --line petrol=2 --line diesel=1")?;
+    let basket = cli.ok("sell CAB1111 --line petrol=2 --line diesel=0.5")?;
+    cli.ok(&format!("void CAB1111 --sale {}", request(&basket)?))?;
+    cli.ok("sell CAB1111")?;
     ensure_left(cli, "CAB1111", "1.655")?;
-    run(cli, 0, "sell AMB9999 --qty 20 --exception ambulance")?;
+    cli.ok("sell AMB9999 --qty 20 --exception ambulance")?;
     for wrong in [
         "sell CAB111",
         "sell CAB1111 --qty 0.0001",
         "sell CAB1111 --exception hurry",
     ] {
-        run(cli, 2, wrong)?;
+        cli.exits(2, wrong)?;
     }
     Ok(())
 }
 
 async fn through_an_outage(cluster: &mut Cluster, cli: &Cli) -> anyhow::Result<()> {
-    let request = IssueCardsRequest {
-        program: "fuel".to_owned(),
-        holders: vec![NationalId::new("PLATE", "CAB2222").to_message()],
-    };
-    let operator = cluster.operator()?;
-    let issued = operator
-        .call(request, AdminClient::issue_cards, TIME_LIMIT)
-        .await?;
-    let card = &issued.cards.first().context("no card")?.text;
+    let card = cli.ok("admin card issue CAB2222")?;
+    let card = card["text"].as_str().context("no card")?;
     let mut granted = Vec::new();
     for holder in [card, "CAB3333"] {
-        let sold = run(
-            cli,
-            0,
-            &format!("terminal sell {holder} --qty 10 --or-less"),
-        )?;
-        ensure!(sold["paper"] == false, "{sold}");
-        granted.push(sale(&sold)?.to_owned());
+        let sold = cli.ok(&format!("terminal sell {holder} --qty 10 --or-less"))?;
+        sold.has(json!({"paper": false}))?;
+        granted.push(request(&sold)?.to_owned());
     }
 
-    let open = run(cli, 0, "terminal slips")?["open_sales"].take();
-    ensure!(
-        open[0]["request_id"] == granted[0] && open[1]["request_id"] == granted[1],
-        "{open}"
-    );
+    let open = cli.ok("terminal slips")?["open_sales"].take();
+    open.has(json!({"0/request_id": granted[0], "1/request_id": granted[1]}))?;
 
     cluster.gateways[0].kill();
-    let by_slip = run(
-        cli,
-        0,
-        &format!("settle {card} --sale {} --qty 7.5", granted[0]),
-    )?;
-    ensure!(
-        by_slip["slip"] == 1 && by_slip["waiting"] == true,
-        "{by_slip}"
-    );
-    let waiting = run(
-        cli,
-        0,
-        &format!("terminal settle --sale {} --qty 4", granted[1]),
-    )?;
-    ensure!(
-        waiting["slip"] == 2 && waiting["waiting"] == true,
-        "{waiting}"
-    );
-    let second = run(cli, 0, &format!("terminal sell {card} --qty 10 --or-less"))?;
-    ensure!(
-        second["lines"] == json!([{"product": "petrol", "quantity": "7.5"}]),
-        "{second}"
-    );
+    let by_slip = cli.ok(&format!("settle {card} --sale {} --qty 7.5", granted[0]))?;
+    by_slip.has(json!({"slip": 1, "waiting": true}))?;
+    let waiting = cli.ok(&format!("terminal settle --sale {} --qty 4", granted[1]))?;
+    waiting.has(json!({"slip": 2, "waiting": true}))?;
+    let second = cli.ok(&format!("terminal sell {card} --qty 10 --or-less"))?;
+    second.has(json!({"lines": [{"product": "petrol", "quantity": "7.5"}]}))?;
     // The pump stops a moment too late.
-    run(
-        cli,
-        0,
-        &format!("settle --sale {} --qty 7.52", sale(&second)?),
-    )?;
-    run(cli, 3, &format!("terminal sell {card} --qty 10 --or-less"))?;
-    run(cli, 2, "terminal sell CAB444 --qty 2.25")?;
-    run(cli, 0, "terminal sell CAB4444 --qty 2.25")?;
-    ensure!(run(cli, 0, "terminal slips")?["waiting"] == 4);
+    cli.ok(&format!("settle --sale {} --qty 7.52", request(&second)?))?;
+    cli.exits(3, &format!("terminal sell {card} --qty 10 --or-less"))?;
+    cli.exits(2, "terminal sell CAB444 --qty 2.25")?;
+    cli.ok("terminal sell CAB4444 --qty 2.25")?;
+    ensure!(cli.ok("terminal slips")?["waiting"] == 4);
 
     cluster.gateways[0].start(&[])?;
     cluster.await_whole().await?;
-    let report = run(cli, 0, "terminal hand-in")?;
+    let report = cli.ok("terminal hand-in")?;
     ensure!(
-        report["waiting"] == 0 && report["slips"].as_array().map(Vec::len) == Some(4),
+        report["waiting"] == 0 && rows(&report["slips"]).count() == 4,
         "{report}"
     );
     for (holder, litres) in [("CAB2222", "0"), ("CAB3333", "11"), ("CAB4444", "12.75")] {
@@ -220,153 +137,103 @@ async fn through_an_outage(cluster: &mut Cluster, cli: &Cli) -> anyhow::Result<(
 
 /// `sell` keeps no journal, so its sales are those of another till.
 fn sales_of_other_tills_are_finished(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> {
-    run(cli, 0, "sell CAB7000 --qty 10 --or-less")?;
+    cli.ok("sell CAB7000 --qty 10 --or-less")?;
     // Only a slip can say more than was granted.
-    run(cli, 0, "settle CAB7000 --qty 10.1")?;
+    cli.ok("settle CAB7000 --qty 10.1")?;
     ensure_left(cli, "CAB7000", "4.9")?;
-    let error = cli.error(2, &["settle", "CAB7000", "--qty=1"])?;
-    ensure!(error.contains("no open sale"), "{error}");
+    cli.refuses("settle CAB7000 --qty=1", "no open sale")?;
 
     // The terminal remembers a sale that it has finished, also one that was named.
-    let sold = run(cli, 0, "sell CAB7003 --qty 10 --or-less")?;
-    let named = format!("terminal settle CAB7003 --sale {} --qty 4", sale(&sold)?);
-    run(cli, 0, &named)?;
-    let again = run(
-        cli,
-        0,
-        "terminal sell CAB7003 --qty 40 --or-less --on-paper",
-    )?;
-    ensure!(again["lines"][0]["quantity"] == "11", "{again}");
-    run(cli, 0, &format!("settle --sale {} --qty 0", sale(&again)?))?;
+    let sold = cli.ok("sell CAB7003 --qty 10 --or-less")?;
+    let named = format!("terminal settle CAB7003 --sale {} --qty 4", request(&sold)?);
+    cli.ok(&named)?;
+    let again = cli.ok("terminal sell CAB7003 --qty 40 --or-less --on-paper")?;
+    again.has(json!({"lines/0/quantity": "11"}))?;
+    cli.ok(&format!("settle --sale {} --qty 0", request(&again)?))?;
 
     let mut corrections = Vec::new();
     let nothing = json!([{"product": "petrol", "quantity": "0"}]);
     for (holder, lines) in [("CAB7001", nothing), ("CAB7002", json!([]))] {
-        let sold = run(cli, 0, &format!("sell {holder} --qty 10 --or-less"))?;
+        let sold = cli.ok(&format!("sell {holder} --qty 10 --or-less"))?;
         let (id, key) = (NationalId::new("PLATE", holder), cluster.sealing_key());
-        let sealed = id.sealed(&key, sale(&sold)?.parse()?, &cluster.env)?;
+        let sealed = id.sealed(&key, request(&sold)?.parse()?, &cluster.env)?;
         corrections.push(json!({
             "requestId": new_request_id(&cluster.env).to_string(),
-            "saleRequestId": sale(&sold)?,
+            "saleRequestId": request(&sold)?,
             "program": "fuel",
             "sealedCitizen": {"sealingKeyId": key.id(), "sealed": BASE64.encode(&sealed.sealed)},
             "lines": lines,
             "isUnsure": false,
         }));
     }
-    let file = cluster.path("slips.json");
-    fs::write(
-        &file,
-        json!({"slips": [], "corrections": corrections}).to_string(),
-    )?;
+    let file = json!({"slips": [], "corrections": corrections});
+    let file = saved(cluster, "slips.json", &file.to_string())?;
     for _ in 0..2 {
-        let report = cli.run(
-            0,
-            &["terminal", "hand-in", "--file", &file.to_string_lossy()],
-        )?;
-        ensure!(report["corrections"][1]["kind"] == "void", "{report}");
+        let report = cli.ok(&format!("terminal hand-in --file {file}"))?;
+        report.has(json!({"corrections/1/kind": "void"}))?;
     }
     ensure_left(cli, "CAB7001", "15")?;
     ensure_left(cli, "CAB7002", "15")
 }
 
 fn a_line_may_repeat_the_slip_of_a_card(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> {
-    let card = run(cli, 0, "admin card issue CAB9090")?;
+    let card = cli.ok("admin card issue CAB9090")?;
     let card = card["text"].as_str().context("no card")?;
-    let slip = run(cli, 0, &format!("terminal sell {card} --qty 6 --on-paper"))?;
-    let sold: jiff::Timestamp = slip["sold_at"].as_str().context("no time")?.parse()?;
-    let at = sold
-        .in_tz("Asia/Seoul")?
-        .strftime("%Y-%m-%d,00:00")
-        .to_string();
-    let list = cluster.path("by-plate.csv");
-    fs::write(
-        &list,
-        format!("date,time,id,product,quantity\n{at},CAB9090,petrol,6\n"),
-    )?;
+    let slip = cli.ok(&format!("terminal sell {card} --qty 6 --on-paper"))?;
+    let at = local(&slip["sold_at"], "%Y-%m-%d,00:00")?;
+    let list = format!("date,time,id,product,quantity\n{at},CAB9090,petrol,6\n");
+    let list = saved(cluster, "by-plate.csv", &list)?;
     for cause in ["a waiting slip", "for the same person"] {
-        let report = cli.run(2, &["terminal", "upload", &list.to_string_lossy()])?;
-        ensure!(report.to_string().contains(cause), "{report}");
-        run(cli, 0, "terminal hand-in")?;
+        let report = cli.exits(2, &format!("terminal upload {list}"))?;
+        report.says(cause)?;
+        cli.ok("terminal hand-in")?;
     }
     Ok(())
 }
 
 fn a_list_is_typed_in(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> {
-    let sold = run(cli, 0, "history CAB4444")?["purchases"][0]["sold_at"].take();
-    let sold: jiff::Timestamp = sold.as_str().context("no time")?.parse()?;
-    let at = sold
-        .in_tz("Asia/Seoul")?
-        .strftime("%Y-%m-%d;%H:%M")
-        .to_string();
-    let list = cluster.path("list.csv");
-    fs::write(
-        &list,
-        format!(
-            "date;time;id;product;quantity\n{at};cab 5555;Petrol;3,5\n{at};CAB-5555;diesel;1 L\n"
-        ),
-    )?;
+    let sold = cli.ok("history CAB4444")?["purchases"][0]["sold_at"].take();
+    let at = local(&sold, "%Y-%m-%d;%H:%M")?;
+    let list = format!(
+        "date;time;id;product;quantity\n{at};cab 5555;Petrol;3,5\n{at};CAB-5555;diesel;1 L\n"
+    );
+    let list = saved(cluster, "list.csv", &list)?;
     for outcome in ["SLIP_OUTCOME_ACCEPTED", "SLIP_OUTCOME_DUPLICATE"] {
-        let uploaded = cli.run(0, &["terminal", "upload", &list.to_string_lossy()])?;
-        ensure!(
-            [0, 1]
-                .iter()
-                .all(|line| uploaded["slips"][line]["outcome"] == outcome),
-            "{uploaded}"
-        );
+        let uploaded = cli.ok(&format!("terminal upload {list}"))?;
+        uploaded.has(json!({"slips/0/outcome": outcome, "slips/1/outcome": outcome}))?;
     }
     ensure_left(cli, "CAB5555", "10.5")
 }
 
 fn a_line_of_a_list_settles_an_open_sale(cluster: &Cluster, cli: &Cli) -> anyhow::Result<()> {
-    let journal = Context::read(cluster.path("station.toml"))?.journal()?;
+    let journal = Context::read(cluster.path("fuel.toml"))?.journal()?;
     let forget_uploads = || fs::remove_file(journal.with_file_name("uploaded-lines.json"));
     // These lines would seem to correct those of the last list, which may have the same minute.
     forget_uploads()?;
-    let sold = run(cli, 0, "terminal sell CAB8000 --qty 10 --or-less")?;
-    let at = run(cli, 0, "history CAB8000")?["purchases"][0]["sold_at"].take();
-    let at: jiff::Timestamp = at.as_str().context("no time")?.parse()?;
-    let at = at
-        .in_tz("Asia/Seoul")?
-        .strftime("%Y-%m-%d,%H:%M")
-        .to_string();
-    let list = cluster.path("pumped.csv");
+    let sold = cli.ok("terminal sell CAB8000 --qty 10 --or-less")?;
+    let at = cli.ok("history CAB8000")?["purchases"][0]["sold_at"].take();
+    let at = local(&at, "%Y-%m-%d,%H:%M")?;
     let upload = |code, options: &str, lines: &[&str]| {
-        let lines: Vec<_> = lines
-            .iter()
-            .map(|it| format!("{at},CAB8000,{it}\n"))
-            .collect();
-        fs::write(
-            &list,
-            format!("date,time,id,product,quantity\n{}", lines.concat()),
-        )?;
-        run(
-            cli,
-            code,
-            &format!("terminal upload {options}{}", list.display()),
-        )
+        let lines = String::from_iter(lines.iter().map(|line| format!("{at},CAB8000,{line}\n")));
+        let list = format!("date,time,id,product,quantity\n{lines}");
+        let list = saved(cluster, "pumped.csv", &list)?;
+        cli.exits(code, &format!("terminal upload {options}{list}"))
     };
     let held = upload(2, "", &["petrol,2.5", "diesel,1"])?;
-    ensure!(
-        held["bad_lines"][0].to_string().contains("--settle"),
-        "{held}"
-    );
+    held["bad_lines"][0].says("--settle")?;
     // Only one line can settle the sale. The other one is a sale of its own.
     let lines = ["petrol,2.5", "diesel,1", "petrol,0.5"];
     let tried = upload(0, "--settle --dry-run ", &lines)?;
-    ensure!(tried["lines"][0]["settles"] == sale(&sold)?, "{tried}");
+    ensure!(tried["lines"][0]["settles"] == request(&sold)?, "{tried}");
     ensure_left(cli, "CAB8000", "4")?;
     for options in ["--settle ", "", "--yes-for 2 ", "--settle "] {
         let uploaded = upload(0, options, &lines)?;
-        ensure!(
-            uploaded["slips"][0]["request_id"] == sale(&sold)?,
-            "{uploaded}"
-        );
+        uploaded.has(json!({"slips/0/request_id": request(&sold)?}))?;
         ensure_left(cli, "CAB8000", "11")?;
     }
-    let shown = run(cli, 0, "terminal slips")?;
+    let shown = cli.ok("terminal slips")?;
     ensure!(
-        !shown["open_sales"].to_string().contains(sale(&sold)?),
+        !shown["open_sales"].to_string().contains(request(&sold)?),
         "{shown}"
     );
 

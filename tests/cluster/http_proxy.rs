@@ -1,7 +1,6 @@
 //! Terminals and operators reach the gateways through the HTTP proxy of their context.
 
 use std::{
-    fs,
     io::{self, BufRead as _, BufReader, Write as _},
     net::{Shutdown, TcpListener, TcpStream},
     thread,
@@ -9,14 +8,9 @@ use std::{
 
 use anyhow::ensure;
 use quorate_client::{TIME_LIMIT, Terminal};
-use quorate_harness::{
-    citizens,
-    cli::Cli,
-    cluster::{Cluster, ClusterOptions},
-    with_cluster,
-};
+use quorate_harness::{citizens, cli::Cli, cluster::Cluster, with_cluster};
 
-use crate::PROGRAM;
+use crate::{checks::Text as _, commands::with_context, setup::with_shards};
 
 /// Only the proxy knows this name, so no call can arrive without it.
 const GATEWAY: &str = "gateway.invalid:7400";
@@ -54,21 +48,15 @@ fn tunnel(mut client: TcpStream, gateway: &str) -> io::Result<()> {
 
 /// Writes `proxied.toml`.
 fn through(cluster: &Cluster, proxy: &str, gateway: &str) -> anyhow::Result<Cli> {
-    let mut context: toml::Table = fs::read_to_string(cluster.context())?.parse()?;
-    context.insert("gateways".to_owned(), vec![gateway].into());
-    context.insert("proxy".to_owned(), proxy.into());
-    let path = cluster.path("proxied.toml");
-    fs::write(&path, context.to_string())?;
-    Ok(Cli::new(cluster.program(), &path))
+    with_context(cluster, "proxied.toml", |context| {
+        context.insert("gateways".to_owned(), vec![gateway].into());
+        context.insert("proxy".to_owned(), proxy.into());
+    })
 }
 
 #[test]
 fn the_commands_and_the_library_go_through_a_proxy() {
-    let options = ClusterOptions {
-        shards: 1,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_shards(1), async |cluster| {
         let proxy = start_proxy(cluster.gateway_addresses().remove(0))?;
         let (cli, customer) = (through(cluster, &proxy, GATEWAY)?, citizens::number(1));
         cli.run(0, &["sell", &customer, "--qty=2"])?;
@@ -82,10 +70,8 @@ fn the_commands_and_the_library_go_through_a_proxy() {
         let refused = Terminal::from_context(cluster.path("proxied.toml"))?;
         let error = refused.log_in(TIME_LIMIT / 5).await.err();
         let error = error.map(|it| it.to_string()).unwrap_or_default();
-        ensure!(
-            error.contains(&proxy) && error.contains("status 403"),
-            "{error}"
-        );
+        error.says(&proxy)?;
+        error.says("refuses to connect to other.invalid:7400: status 403")?;
 
         let cli = through(cluster, "http://user:secret@127.0.0.1:1", GATEWAY)?;
         let error = cli.error(2, &["stock", "show"])?;

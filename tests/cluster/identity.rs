@@ -8,26 +8,22 @@ use quorate_harness::{
     citizens,
     cluster::{
         ADDRESS_COMPLAINT, CLONE_COMPLAINTS, Cluster, ClusterOptions, FOUNDING_COMPLAINT, Mistake,
-        program_id,
+        Process, program_id,
     },
     probe::citizen_of_each_shard,
     with_cluster,
 };
 use quorate_proto::admin::{GetStatusResponse, ShardStatus};
 
-use crate::PROGRAM;
+use crate::{
+    checks::{Text as _, soon},
+    setup::{with_nodes, with_shards},
+};
 
 const TIME_MAX: Duration = Duration::from_secs(60);
 
 /// One citizen in each data shard.
 type People = BTreeMap<u32, u64>;
-
-fn options() -> ClusterOptions {
-    ClusterOptions {
-        shards: 3,
-        ..ClusterOptions::new(PROGRAM)
-    }
-}
 
 /// Sells to everybody, and returns how many of these sales were granted.
 async fn sell(cluster: &Cluster, people: &People, quantity: u32) -> anyhow::Result<usize> {
@@ -49,6 +45,15 @@ async fn restart(cluster: &mut Cluster, node: u16, mistake: Option<Mistake>) -> 
     cluster.node(node.into()).start(&[])
 }
 
+/// Copies the disk while the node is frozen, as a snapshot of its machine would.
+async fn clone_of_node_1(cluster: &mut Cluster) -> anyhow::Result<Process> {
+    cluster.nodes[0].freeze()?;
+    cluster.nodes[0].frozen(&cluster.env, TIME_MAX).await?;
+    let clone = cluster.clone_node(1)?;
+    cluster.nodes[0].thaw()?;
+    Ok(clone)
+}
+
 fn replica_on(shard: &ShardStatus, node: u16) -> Option<u64> {
     let mut replicas = shard.replicas.iter();
     let there = replicas.find(|replica| replica.node_id == u64::from(node));
@@ -59,7 +64,7 @@ fn replica_on(shard: &ShardStatus, node: u16) -> Option<u64> {
 fn the_disk_of_a_rehearsal_is_refused_and_nobody_gets_a_second_ration() {
     let options = ClusterOptions {
         rehearsed: true,
-        ..options()
+        ..with_shards(3)
     };
     with_cluster(options, async |cluster| {
         let people = citizen_of_each_shard(cluster, 0).await?;
@@ -81,7 +86,7 @@ fn the_disk_of_a_rehearsal_is_refused_and_nobody_gets_a_second_ration() {
 
 #[test]
 fn a_wrong_address_is_reported_and_not_taken() {
-    with_cluster(options(), async |cluster| {
+    with_cluster(with_shards(3), async |cluster| {
         let people = citizen_of_each_shard(cluster, 0).await?;
         restart(cluster, 1, Some(Mistake::WrongAddress)).await?;
         cluster.await_bad_node(1, ADDRESS_COMPLAINT).await?;
@@ -96,16 +101,9 @@ fn a_wrong_address_is_reported_and_not_taken() {
 
 #[test]
 fn a_clone_stops_and_leaves_the_original_its_address() {
-    with_cluster(options(), async |cluster| {
-        let (people, env) = (
-            citizen_of_each_shard(cluster, 0).await?,
-            cluster.env.clone(),
-        );
-        cluster.node(1).freeze()?;
-        cluster.node(1).frozen(&env, TIME_MAX).await?;
-        let mut clone = cluster.clone_node(1)?;
-        cluster.node(1).thaw()?;
-
+    with_cluster(with_shards(3), async |cluster| {
+        let people = citizen_of_each_shard(cluster, 0).await?;
+        let (mut clone, env) = (clone_of_node_1(cluster).await?, cluster.env.clone());
         clone.start(&[])?;
         assert!(!clone.ended(&env, TIME_MAX).await?.success());
         let log = clone.log();
@@ -120,13 +118,9 @@ fn a_clone_stops_and_leaves_the_original_its_address() {
 
 #[test]
 fn an_empty_machine_waits_while_a_shard_needs_the_node_that_it_would_replace() {
-    with_cluster(options(), async |cluster| {
+    with_cluster(with_shards(3), async |cluster| {
         let people = citizen_of_each_shard(cluster, 0).await?;
-        cluster.node(1).freeze()?;
-        let env = cluster.env.clone();
-        cluster.node(1).frozen(&env, TIME_MAX).await?;
-        let mut empty = cluster.clone_node(1)?;
-        cluster.node(1).thaw()?;
+        let mut empty = clone_of_node_1(cluster).await?;
         fs::remove_dir_all(cluster.path("clone/data"))?;
 
         cluster.node(3).kill();
@@ -136,10 +130,7 @@ fn an_empty_machine_waits_while_a_shard_needs_the_node_that_it_would_replace() {
             .await_status("node 3 is unresponsive", is_reported)
             .await?;
         empty.start(&[])?;
-        let waits = async |_: &GetStatusResponse| empty.log().contains("which a shard needs");
-        cluster
-            .await_status("the empty machine waits", waits)
-            .await?;
+        soon(|| empty.log().says("which a shard needs").map(drop)).await?;
         cluster.await_own_address(1).await?;
         assert_eq!(sell(cluster, &people, 1).await?, people.len());
         Ok(())
@@ -149,12 +140,7 @@ fn an_empty_machine_waits_while_a_shard_needs_the_node_that_it_would_replace() {
 /// The system shard is on nodes 1 to 3. Node 5 stays dead, so the shards that it shares with node 4 need the old disk.
 #[test]
 fn a_start_without_the_volume_costs_no_shard_once_the_old_disk_is_back() {
-    let options = ClusterOptions {
-        nodes: 5,
-        shards: 5,
-        ..options()
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_nodes(5, 5), async |cluster| {
         let people = citizen_of_each_shard(cluster, 0).await?;
         let all_but_one = cluster.limit() - 1;
         assert_eq!(sell(cluster, &people, all_but_one).await?, people.len());

@@ -1,14 +1,18 @@
 //! Slips are judged by what held when they were sold, and the reports have every one that would have been denied online.
 
 use anyhow::ensure;
-use quorate_harness::{cluster::SITES, shelves::drained, with_cluster};
+use quorate_harness::{cluster::SITES, shelves::drained};
 use serde_json::{Value, json};
 
-use crate::station::{Station, request, rows};
+use crate::{
+    checks::{Fields as _, Text as _},
+    commands::Commands as _,
+    station::{Station, request, rows, with_station},
+};
 
 /// Some fields of each row of a report, as one sorted line for each.
 fn report(station: &Station, name: &str, fields: &[&str]) -> anyhow::Result<Vec<String>> {
-    let report = station.run(0, &format!("admin report {name}"))?;
+    let report = station.ok(&format!("admin report {name}"))?;
     let line = |row: &Value| {
         let texts = fields.iter().filter_map(|field| row[field].as_str());
         let texts = texts.filter(|text| !text.ends_with("_UNSPECIFIED"));
@@ -26,15 +30,14 @@ fn over_quota(station: &Station) -> anyhow::Result<Vec<String>> {
 
 /// The sales that the daily report has as over the ration, and as irregular.
 fn daily(station: &Station) -> anyhow::Result<[u64; 2]> {
-    let days = station.run(0, "admin report daily")?;
+    let days = station.ok("admin report daily")?;
     let sum = |field| rows(&days).filter_map(|day| day[field].as_u64()).sum();
     Ok(["over_quota_sales", "irregular_sales"].map(sum))
 }
 
 #[test]
 fn the_reports_have_each_line_that_would_have_been_denied() {
-    with_cluster(Station::options(), async |cluster| {
-        let station = Station::open(cluster).await?;
+    with_station(async |_, station| {
         station.import(0, "id,class\nVAN0001,car\n", 0)?;
         let upload = station.list(&[
             (2, "VAN0001,petrol,35"),
@@ -45,14 +48,14 @@ fn the_reports_have_each_line_that_would_have_been_denied() {
         let expected = "1 accepted, 2 over quota (recorded), 0 duplicate, 0 rejected, 0 waiting; 1 recorded as irregular\n";
         ensure!(summary.starts_with(expected), "{summary}");
         let basket = "sell CAR0002 --line petrol=2 --line diesel=9 --exception ambulance";
-        let basket = station.run(0, basket)?;
+        let basket = station.ok(basket)?;
 
         let over = over_quota(&station)?;
         let expected = ["diesel 50 50", "diesel 9 7", "petrol 20.5 0.5"];
         ensure!(over == expected, "{over:?}");
         let csv = station.text("admin report over-quota --format csv")?;
-        ensure!(csv.contains(",petrol,20.5,0.5,"), "{csv}");
-        let listed = station.run(0, "admin report over-quota")?;
+        csv.says(",petrol,20.5,0.5,")?;
+        let listed = station.ok("admin report over-quota")?;
         ensure!(rows(&listed).any(|it| it["over_by"] == 0.5), "{listed}");
         ensure!(daily(&station)? == [3, 1]);
         let fields = ["site_code", "product", "quantity", "reason", "detail"];
@@ -65,46 +68,35 @@ fn the_reports_have_each_line_that_would_have_been_denied() {
         let expected = expected.map(|line| format!("{} {line}", SITES[0]));
         ensure!(irregular == expected, "{irregular:?}");
 
-        station.run(0, &format!("void CAR0002 --sale {}", request(&basket)?))?;
-        let of_today = station.run(0, "admin report irregular --from 2026-03-04")?;
+        station.ok(&format!("void CAR0002 --sale {}", request(&basket)?))?;
+        let of_today = station.ok("admin report irregular --from 2026-03-04")?;
         let is_undone = rows(&of_today).map(|it| it["voided_at"].is_string());
         ensure!(is_undone.eq([true]), "{of_today}");
         let csv = station.text("admin report irregular --format csv")?;
-        ensure!(
-            csv.contains(",fuel,diesel,50,50,OVER_LIMIT,NOT_ENTITLED,paper,,"),
-            "{csv}"
-        );
+        csv.says(",fuel,diesel,50,50,OVER_LIMIT,NOT_ENTITLED,paper,,")?;
         let csv = station.text("admin report daily --format csv")?;
-        ensure!(
-            csv.contains(",exception_ambulance,irregular_sales\n"),
-            "{csv}"
-        );
+        csv.says(",exception_ambulance,irregular_sales\n")?;
         Ok(())
     });
 }
 
 #[test]
 fn a_settled_sale_is_no_longer_flagged_and_authorises_nothing_more() {
-    with_cluster(Station::options(), async |cluster| {
-        let station = Station::open(cluster).await?;
+    with_station(async |_, station| {
         for (holder, litres) in [("CAR0001", "5"), ("CAR0002", "0")] {
             let sell = format!("sell {holder} --qty 50 --or-less --exception ambulance");
-            let sold = station.run(0, &sell)?;
+            let sold = station.ok(&sell)?;
             ensure!(over_quota(&station)? == ["petrol 50 30"]);
             let sale = request(&sold)?;
-            station.run(0, &format!("settle {holder} --sale {sale} --qty {litres}"))?;
+            station.ok(&format!("settle {holder} --sale {sale} --qty {litres}"))?;
             ensure!(over_quota(&station)?.is_empty());
             ensure!(daily(&station)? == [0, 0]);
 
             let repeat = format!("{sell} --request-id {sale}");
-            let again = station.run(3, &repeat)?;
+            let again = station.exits(3, &repeat)?;
             let petrol = |litres| json!([{"product": "petrol", "quantity": litres}]);
-            ensure!(
-                again["settled_at"].is_string()
-                    && again["settled_lines"] == petrol(litres)
-                    && again["granted_lines"] == petrol("50"),
-                "{again}"
-            );
+            ensure!(again["settled_at"].is_string(), "{again}");
+            again.has(json!({"settled_lines": petrol(litres), "granted_lines": petrol("50")}))?;
             // All that a program for 0.3.0 sees.
             ensure!(
                 again["verdict"]["lines"][0]["quantity"] == "0"
@@ -123,24 +115,23 @@ fn a_settled_sale_is_no_longer_flagged_and_authorises_nothing_more() {
 
 #[test]
 fn a_slip_is_irregular_if_its_site_was_suspended_when_it_was_sold() {
-    with_cluster(Station::options(), async |cluster| {
-        let station = Station::open(cluster).await?;
+    with_station(async |cluster, station| {
         let on_paper = |litres| {
             let line =
                 format!("terminal sell CAR0001 --qty {litres} --on-paper --override-stored-rule");
-            station.run(0, &line)
+            station.ok(&line)
         };
-        let change = |verb| station.run(0, &format!("admin sites {verb} {}", SITES[0]));
+        let change = |verb| station.ok(&format!("admin sites {verb} {}", SITES[0]));
         // The terminal learns its program and the ledger's time.
-        station.run(0, "terminal sell CAR0002 --qty 1")?;
+        station.ok("terminal sell CAR0002 --qty 1")?;
         on_paper(1)?;
         change("suspend")?;
-        station.run(0, "terminal hand-in")?;
-        station.run(3, "terminal sell CAR0001 --qty 2 --on-paper")?;
+        station.ok("terminal hand-in")?;
+        station.exits(3, "terminal sell CAR0001 --qty 2 --on-paper")?;
         on_paper(2)?;
         change("resume")?;
         on_paper(3)?;
-        station.run(0, "terminal hand-in")?;
+        station.ok("terminal hand-in")?;
 
         drained(cluster).await?;
         let irregular = report(&station, "irregular", &["quantity", "over_by", "reason"])?;

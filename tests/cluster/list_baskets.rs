@@ -13,7 +13,12 @@ use quorate_harness::{
 };
 use serde_json::{Value, json};
 
-use crate::PROGRAM;
+use crate::{
+    PROGRAM,
+    checks::{Fields as _, Text as _, verify_at_rest},
+    commands::{Commands as _, under_program},
+    setup::{local, yesterday},
+};
 
 const ZONE: &str = "Asia/Seoul";
 
@@ -55,8 +60,7 @@ fn a_visit_on_a_list_is_one_sale_and_counts_once() {
         a_visit_may_need_several_sales(&shop)?;
         lines_of_an_earlier_release_stay_duplicates(cluster, &shop).await?;
         a_late_visit_is_not_taken_for_new(&shop)?;
-        drained(cluster).await?;
-        cluster.verify().await.map(|_| ())
+        verify_at_rest(cluster).await
     });
 }
 
@@ -64,10 +68,7 @@ fn a_basket_is_recorded_once(shop: &Shop) -> anyhow::Result<()> {
     let mut rows = shop.rows("09:00", "A1000", &BASKET);
     rows.insert(1, shop.rows("09:00", "A1001", &["rice,1"]).remove(0));
     let tried = shop.upload(0, "--dry-run", &rows)?;
-    ensure!(
-        tried["lines"][2]["basket"] == json!(["oil", "rice", "sugar"]),
-        "{tried}"
-    );
+    tried.has(json!({"lines/2/basket": ["oil", "rice", "sugar"]}))?;
     shop.ensure_sales("A1000", &[])?;
     let first = shop.upload(0, "", &rows)?;
     ensure_outcomes(&first, &["ACCEPTED"; 4])?;
@@ -84,11 +85,8 @@ fn a_basket_is_recorded_once(shop: &Shop) -> anyhow::Result<()> {
     }
     // A shop with one file for each product.
     shop.forget_uploads();
-    let part = shop.upload(
-        0,
-        "--yes-for 2",
-        &shop.rows("09:00", "A1000", &BASKET[1..2]),
-    )?;
+    let oil = shop.rows("09:00", "A1000", &BASKET[1..2]);
+    let part = shop.upload(0, "--yes-for 2", &oil)?;
     ensure_outcomes(&part, &["DUPLICATE"])?;
     ensure!(part["notes"].to_string().contains("still counts"), "{part}");
     shop.ensure_sales("A1000", &[AS_ONE_SALE])?;
@@ -118,13 +116,13 @@ fn a_basket_is_corrected(shop: &Shop) -> anyhow::Result<()> {
         if index == 0 {
             let held = upload(2, "", corrected)?;
             ensure_outcomes(&held, &["DUPLICATE"; 2])?;
-            ensure!(held["bad_lines"][0]["line"] == 3, "{held}");
+            held.has(json!({"bad_lines/0/line": 3}))?;
             shop.ensure_sales(holder, &[AS_ONE_SALE])?;
         }
         let sale = first["slips"][0]["request_id"].as_str().context("no id")?;
-        shop.run(0, &format!("void {holder} --sale {sale}"))?;
+        shop.cli.ok(&format!("void {holder} --sale {sale}"))?;
         let tried = upload(0, "--dry-run", &BASKET)?;
-        ensure!(tried["lines"][2]["is_undone"] == true, "{tried}");
+        tried.has(json!({"lines/2/is_undone": true}))?;
         ensure_outcomes(&upload(0, "", &BASKET)?, &["UNDONE"; 3])?;
         shop.ensure_sales(holder, &[])?;
         if index == 0 && !is_elsewhere {
@@ -132,7 +130,7 @@ fn a_basket_is_corrected(shop: &Shop) -> anyhow::Result<()> {
             let held = upload(2, "", corrected)?;
             ensure_outcomes(&held, &[])?;
             ensure!(held["bad_lines"].to_string().contains(sale), "{held}");
-            ensure!(held.to_string().contains("--yes-for 3"), "{held}");
+            held.says("--yes-for 3")?;
         }
         upload(0, "--yes-for 2", corrected)?;
         upload(0, "", corrected)?;
@@ -163,22 +161,22 @@ fn a_visit_waits_until_it_can_be_one_sale(shop: &Shop) -> anyhow::Result<()> {
 async fn ensure_no_offence(cluster: &Cluster, shop: &Shop) -> anyhow::Result<()> {
     drained(cluster).await?;
     for report in ["irregular", "over-quota"] {
-        let rows = shop.run(0, &format!("admin report {report} --program food"))?;
+        let rows = shop
+            .cli
+            .ok(&format!("admin report {report} --program food"))?;
         ensure!(rows == json!([]), "{report}: {rows}");
     }
     Ok(())
 }
 
 fn a_visit_is_compared_with_an_online_sale(shop: &Shop) -> anyhow::Result<()> {
-    shop.run(0, "sell A4000 --line rice=10 --line oil=2.5")?;
-    let sold = shop.run(0, "history A4000")?["purchases"][0]["sold_at"].take();
-    let sold: jiff::Timestamp = sold.as_str().context("no time")?.parse()?;
-    let at = sold.in_tz(ZONE)?.strftime("%Y-%m-%d,%H:%M").to_string();
+    shop.cli.ok("sell A4000 --line rice=10 --line oil=2.5")?;
+    let sold = shop.cli.ok("history A4000")?["purchases"][0]["sold_at"].take();
+    let at = local(&sold, "%Y-%m-%d,%H:%M")?;
     let rows = BASKET.map(|it| format!("{at},A4000,{it},"));
     ensure_outcomes(&shop.upload(2, "", &rows[..2])?, &[])?;
     for _ in 0..2 {
-        let held = shop.upload(2, "", &rows)?;
-        ensure!(held["slips"][0]["line"] == 4, "{held}");
+        shop.upload(2, "", &rows)?.has(json!({"slips/0/line": 4}))?;
         shop.ensure_sales("A4000", &["rice=10 oil=2.5", "sugar=3"])?;
     }
     // Confirming a line that was typed twice must not release the sale that was made online.
@@ -203,10 +201,7 @@ fn a_visit_may_need_several_sales(shop: &Shop) -> anyhow::Result<()> {
     for (holder, goods, options) in cases {
         let mut rows = shop.rows("12:00", holder, goods);
         let first = shop.upload(0, options, &rows)?;
-        ensure!(
-            first["notes"].to_string().contains("several sales"),
-            "{first}"
-        );
+        first["notes"].says("several sales")?;
         shop.forget_uploads();
         rows.reverse();
         let again = shop.upload(0, options, &rows)?;
@@ -343,46 +338,21 @@ struct Shop {
 
 impl Shop {
     async fn open(cluster: &Cluster) -> anyhow::Result<Self> {
-        let (program, path) = (cluster.path("food.yaml"), cluster.path("shop.toml"));
-        fs::write(&program, FOOD)?;
-        let apply = [
-            "admin",
-            "program",
-            "apply",
-            "--now",
-            "--accept=shut-out",
-            &program.to_string_lossy(),
-        ];
-        cluster.cli().run(0, &apply)?;
-        cluster.await_whole().await?;
-        let context = fs::read_to_string(cluster.path("context.toml"))?;
-        let lines = context.lines().filter(|it| !it.starts_with("program = "));
-        let lines: Vec<_> = lines.collect();
-        fs::write(&path, format!("program = \"food\"\n{}", lines.join("\n")))?;
-        let journal = Context::read(&path)?.journal()?;
-        let now = jiff::Timestamp::from_millisecond(cluster.env.unix_ms())?;
+        let cli = under_program(cluster, "food", FOOD, "--accept=shut-out").await?;
+        let journal = Context::read(cluster.path("food.toml"))?.journal()?;
         Ok(Self {
-            cli: Cli::new(PROGRAM.as_ref(), &path),
+            cli,
             list: cluster.path("list.csv"),
             uploaded_lines: journal.with_file_name("uploaded-lines.json"),
-            day: now.in_tz(ZONE)?.date().yesterday()?,
+            day: yesterday(cluster)?,
         })
-    }
-
-    /// Runs a command whose arguments have no spaces.
-    fn run(&self, code: i32, line: &str) -> anyhow::Result<Value> {
-        let arguments: Vec<_> = line.split_whitespace().collect();
-        self.cli.run(code, &arguments)
     }
 
     /// `goods` are of the form `product,quantity`, and may go on with an exception.
     fn rows(&self, time: &str, holder: &str, goods: &[&str]) -> Vec<String> {
         let row = |goods: &&str| {
-            let end = if goods.split(',').count() == 2 {
-                ","
-            } else {
-                ""
-            };
+            let has_exception = goods.split(',').count() != 2;
+            let end = if has_exception { "" } else { "," };
             format!("{},{time},{holder},{goods}{end}", self.day)
         };
         goods.iter().map(row).collect()
@@ -394,10 +364,8 @@ impl Shop {
             rows.join("\n")
         );
         fs::write(&self.list, text)?;
-        self.run(
-            code,
-            &format!("terminal upload {options} {}", self.list.display()),
-        )
+        let line = format!("terminal upload {options} {}", self.list.display());
+        self.cli.exits(code, &line)
     }
 
     /// The next upload is like one from another terminal of the site.
@@ -407,7 +375,7 @@ impl Shop {
 
     /// The sales to a holder that count, sorted.
     fn sales(&self, holder: &str) -> anyhow::Result<Vec<String>> {
-        let history = self.run(0, &format!("history {holder}"))?;
+        let history = self.cli.ok(&format!("history {holder}"))?;
         let purchases = history["purchases"].as_array().into_iter().flatten();
         let as_text = |sale: &Value| {
             let lines = sale["lines"].as_array().into_iter().flatten();

@@ -1,6 +1,6 @@
 //! A block stops the cards that a cluster has forgotten in a restore or a repair.
 
-use std::{fs, time::Duration};
+use std::time::Duration;
 
 use anyhow::{Context as _, Result, ensure};
 use quorate_harness::{
@@ -10,10 +10,14 @@ use quorate_harness::{
     scheme::give_card_keys,
     with_cluster,
 };
-use quorate_proto::admin::GetStatusResponse;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::PROGRAM;
+use crate::{
+    PROGRAM,
+    checks::{Fields as _, Text as _, soon},
+    commands::{Commands as _, saved},
+    setup::{kill_nodes, start_nodes, with_shards},
+};
 
 const FUEL: &str = "\
 id: fuel
@@ -30,16 +34,13 @@ struct Desk(Cli);
 impl Desk {
     async fn open(cluster: &mut Cluster) -> Result<Self> {
         give_card_keys(cluster).await?;
-        let file = cluster.path("fuel.yaml");
-        fs::write(&file, FUEL)?;
-        let (cli, file) = (cluster.cli(), file.to_string_lossy());
-        cli.run(0, &["admin", "program", "apply", &file, "--now"])?;
-        Ok(Self(cli))
+        let file = saved(cluster, "fuel.yaml", FUEL)?;
+        cluster.ok(&format!("admin program apply {file} --now"))?;
+        Ok(Self(cluster.cli()))
     }
 
     fn run(&self, code: i32, line: &str) -> Result<Value> {
-        let words: Vec<_> = line.split(' ').chain(["--program=fuel"]).collect();
-        self.0.run(code, &words)
+        self.0.exits(code, &format!("{line} --program=fuel"))
     }
 
     fn issue(&self, holder: &str) -> Result<String> {
@@ -60,10 +61,7 @@ impl Desk {
         ensure!(!printed.contains(&new), "card {serial} is printed again");
         for old in &*printed {
             let denied = self.run(3, &format!("check {old}"))?;
-            ensure!(
-                denied["detail"] == "DENIAL_DETAIL_CARD_NOT_VALID",
-                "{denied}"
-            );
+            denied.has(json!({"detail": "DENIAL_DETAIL_CARD_NOT_VALID"}))?;
             ensure!(self.block(old)? == serial, "an old card blocks the new one");
         }
         self.run(0, &format!("check {new}"))?;
@@ -77,10 +75,7 @@ fn a_block_stops_the_cards_that_each_restore_has_lost() {
     with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
         let desk = Desk::open(cluster).await?;
         // No budget stops a block, although the command cannot look the serial up.
-        let guards = |budget| {
-            desk.0
-                .run(0, &["admin", "help-desk", "guards", "--lookups", budget])
-        };
+        let guards = |budget| cluster.ok(&format!("admin help-desk guards --lookups {budget}"));
         guards("0")?;
         ensure!(desk.block("ZZA0003")? == 1);
         guards("300")?;
@@ -96,7 +91,7 @@ fn a_block_stops_the_cards_that_each_restore_has_lost() {
         for shards in [1, 2] {
             let mut successor = cluster.successor(shards).await?;
             let refused = archive.restore(&successor, None, 2)?.to_string();
-            ensure!(refused.contains("add --accept-missing-keys"), "{refused}");
+            refused.says("add --accept-missing-keys")?;
             give_card_keys(&mut successor).await?;
             archive.restore(&successor, None, 0)?;
             let desk = Desk(successor.cli());
@@ -114,34 +109,20 @@ fn a_block_stops_the_cards_that_each_restore_has_lost() {
 
 #[test]
 fn a_block_stops_the_card_that_a_repair_has_lost() {
-    let options = ClusterOptions {
-        shards: 1,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_shards(1), async |cluster| {
         let (desk, plate) = (Desk::open(cluster).await?, PLATES[0]);
         let mut printed = vec![desk.issue(plate)?];
         cluster.verify().await?;
         cluster.node(3).kill();
-        let has_leaders = async |_: &GetStatusResponse| desk.issue(plate).is_ok();
-        cluster
-            .await_status("the others serve", has_leaders)
-            .await?;
+        soon(|| desk.issue(plate)).await?;
         ensure!(desk.replace(plate, plate, &mut printed)? == 1);
 
         // Only the replica that has missed the block is left.
-        for node in [1, 2] {
-            cluster.node(node).kill();
-        }
+        kill_nodes(cluster, &[1, 2]);
         cluster.wipe(1)?;
-        for node in [3, 1] {
-            cluster.node(node).start(&[])?;
-        }
-        let repair = ["admin", "shard", "repair", "--yes"];
-        let is_repaired = async |_: &GetStatusResponse| {
-            desk.0.run(0, &repair).is_ok() && desk.issue(plate).is_ok()
-        };
-        cluster.await_status("the repair", is_repaired).await?;
+        start_nodes(cluster, &[3, 1])?;
+        let repair = || desk.0.ok("admin shard repair --yes");
+        soon(|| repair().and_then(|_| desk.issue(plate))).await?;
         ensure!(desk.issue(plate)? == printed[0], "the block was not lost");
         desk.replace(plate, plate, &mut printed).map(drop)
     });

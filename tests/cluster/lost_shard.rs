@@ -1,12 +1,11 @@
 //! A shard without a majority stops neither the sites nor the operators that depend on its rows.
 
-use std::{iter, time::Duration};
+use std::iter;
 
 use anyhow::{Context as _, ensure};
-use quorate_client::{AdminClient, DeviceKey, TerminalIdentity, new_request_id};
+use quorate_client::{DeviceKey, TerminalIdentity};
 use quorate_harness::{
-    citizens,
-    cluster::{Cluster, ClusterOptions, PROGRAM as RATION, SITES},
+    cluster::{Cluster, SITES},
     probe::citizen_of_each_shard,
     with_cluster,
 };
@@ -15,15 +14,16 @@ use quorate_proto::{
     ids::{DeviceId, RingPosition, SiteKey},
     site::KeyId,
     status::{ErrorReason, reason_of},
-    v1,
 };
+use serde_json::json;
 
 use crate::{
-    PROGRAM,
-    wire::{Raw, channel, citizen},
+    checks::{Fields as _, Text as _, soon},
+    commands::{Commands as _, words},
+    setup::{enroll, kill_nodes, other_device, with_nodes},
+    wire::{Raw, channel, sale_of},
 };
 
-const CALL_TIME_MAX: Duration = Duration::from_secs(20);
 const CHECK: [&str; 3] = ["admin", "status", "--check"];
 
 fn hosts(status: &GetStatusResponse, shard: usize) -> Vec<u64> {
@@ -35,35 +35,24 @@ fn hosts(status: &GetStatusResponse, shard: usize) -> Vec<u64> {
 async fn separate_audit_log(cluster: &Cluster) -> anyhow::Result<[u64; 2]> {
     let status = cluster.await_whole().await?;
     ensure!(hosts(&status, 0) == [1, 2, 3] && hosts(&status, 1) == [1, 2, 3]);
-    let to_node_4 = ["--shard", "1", "--from", "3", "--to", "4", "--watch"];
-    cluster
-        .cli()
-        .run(0, &[&["admin", "shard", "move"], &to_node_4[..]].concat())?;
+    cluster.ok("admin shard move --shard 1 --from 3 --to 4 --watch")?;
     cluster.await_whole().await?;
     Ok([2, 4])
 }
 
+async fn log_in(cluster: &Cluster, device: &TerminalIdentity) -> anyhow::Result<Raw> {
+    Raw::log_in_as(device, channel(cluster).await?).await
+}
+
 /// Why a sale was refused; `None`: it was decided.
 async fn sell(cluster: &Cluster, till: &Raw, buyer: u64) -> Option<ErrorReason> {
-    let sale = v1::RecordRequest {
-        request_id: new_request_id(&cluster.env).to_string(),
-        citizen: Some(citizen(&citizens::number(buyer))),
-        program: RATION.to_owned(),
-        quantity: 1,
-        ..v1::RecordRequest::default()
-    };
-    let status = till.ration().record(till.request(sale)).await.err()?;
+    let status = till.record(sale_of(cluster, buyer)).await.err()?;
     Some(reason_of(&status).unwrap_or(ErrorReason::Internal))
 }
 
 #[test]
 fn a_site_of_a_lost_shard_sells_and_its_devices_can_be_revoked() {
-    let options = ClusterOptions {
-        nodes: 4,
-        shards: 3,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_nodes(4, 3), async |cluster| {
         let lost = separate_audit_log(cluster).await?;
         let status = cluster.status().await?;
         let is_lost = |shard: usize| lost.iter().all(|it| hosts(&status, shard).contains(it));
@@ -82,19 +71,8 @@ fn a_site_of_a_lost_shard_sells_and_its_devices_can_be_revoked() {
         let honest = identities
             .find(is_in_lost_shard)
             .context("no site would be in a lost shard")?;
-        let stolen = TerminalIdentity {
-            device: DeviceId::parse("stolen")?,
-            key: DeviceKey::generate(&cluster.env),
-            ..honest.clone()
-        };
-        let operator = cluster.operator()?;
-        operator
-            .call(
-                stolen.enrollment(),
-                AdminClient::enroll_device,
-                CALL_TIME_MAX,
-            )
-            .await?;
+        let stolen = other_device(&honest, "stolen")?;
+        enroll(cluster, &stolen).await?;
         let cli = cluster.cli();
         // The replica that is left can answer only from what it has applied.
         let have_applied_all = async |status: &GetStatusResponse| {
@@ -106,8 +84,7 @@ fn a_site_of_a_lost_shard_sells_and_its_devices_can_be_revoked() {
             .await?;
         cli.run(0, &CHECK)?;
 
-        cluster.node(lost[0]).kill();
-        cluster.node(lost[1]).kill();
+        kill_nodes(cluster, &lost);
         // A new gateway knows nothing about the site.
         cluster.gateways[0].kill();
         cluster.gateways[0].start(&[])?;
@@ -123,23 +100,16 @@ fn a_site_of_a_lost_shard_sells_and_its_devices_can_be_revoked() {
         cli.run(5, &CHECK)?;
         cli.run(0, &CHECK[..2])?;
 
-        let thief = Raw::log_in_as(&stolen, channel(cluster).await?).await?;
+        let thief = log_in(cluster, &stolen).await?;
         ensure!(sell(cluster, &thief, buyer).await.is_none());
         let site = stolen.site.to_string();
-        let revoke = [
-            "admin", "device", "revoke", "--reason", "theft", "--site", &site, "--device",
-        ];
-        let typo = cli.error(2, &[&revoke[..], &["stolem"]].concat())?;
-        ensure!(typo.contains("never had this device"), "{typo}");
-        let revoked = cli.run(0, &[&revoke[..], &["stolen"]].concat())?;
-        ensure!(revoked["deferred"] == true, "{revoked}");
+        let revoke = format!("admin device revoke --reason theft --site {site} --device");
+        cli.refuses(&format!("{revoke} stolem"), "never had this device")?;
+        let revoked = cli.ok(&format!("{revoke} stolen"))?;
+        revoked.has(json!({"deferred": true}))?;
         ensure!(sell(cluster, &thief, buyer).await == Some(ErrorReason::DeviceRevoked));
-        ensure!(
-            Raw::log_in_as(&stolen, channel(cluster).await?)
-                .await
-                .is_err()
-        );
-        let clerk = Raw::log_in_as(&honest, channel(cluster).await?).await?;
+        ensure!(log_in(cluster, &stolen).await.is_err());
+        let clerk = log_in(cluster, &honest).await?;
         ensure!(sell(cluster, &clerk, buyer).await.is_none());
         let list = ["admin", "device", "list", "--site", &site];
         let listed = cli.run(0, &list)?;
@@ -154,26 +124,11 @@ fn a_site_of_a_lost_shard_sells_and_its_devices_can_be_revoked() {
             .await?;
         cli.run(6, &CHECK)?;
         let listed = cli.run(0, &list)?;
-        ensure!(
-            listed["devices"][1]["revocation"]["reason"] == "theft",
-            "{listed}"
-        );
-        ensure!(
-            Raw::log_in_as(&stolen, channel(cluster).await?)
-                .await
-                .is_err()
-        );
-        let is_logged = async |_: &GetStatusResponse| {
-            let log = cli.run(0, &["admin", "audit", "list"]);
-            log.is_ok_and(|log| {
-                log.to_string()
-                    .contains(&format!("stolen of site {site}: theft (recorded late"))
-            })
-        };
-        cluster
-            .await_status("the audit log has the revocation", is_logged)
-            .await?;
-        cli.run(0, &["admin", "audit", "verify"])?;
+        listed.has(json!({"devices/1/revocation/reason": "theft"}))?;
+        ensure!(log_in(cluster, &stolen).await.is_err());
+        let entry = format!("stolen of site {site}: theft (recorded late");
+        soon(|| cli.ok("admin audit list")?.says(&entry).map(drop)).await?;
+        cli.ok("admin audit verify")?;
         Ok(())
     });
 }
@@ -181,12 +136,7 @@ fn a_site_of_a_lost_shard_sells_and_its_devices_can_be_revoked() {
 /// A new cluster has both on its first three nodes, so nothing can be deferred.
 #[test]
 fn a_device_is_revoked_while_the_audit_log_and_the_system_shard_are_lost() {
-    let options = ClusterOptions {
-        nodes: 6,
-        shards: 4,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_nodes(6, 4), async |cluster| {
         let status = cluster.await_whole().await?;
         let lost = [1, 2];
         let is_lost = |shard: usize| lost.iter().all(|it| hosts(&status, shard).contains(it));
@@ -209,29 +159,19 @@ fn a_device_is_revoked_while_the_audit_log_and_the_system_shard_are_lost() {
                 device: DeviceId::parse(device)?,
                 key: key.context("no key")?,
             };
-            let (operator, method) = (cluster.operator()?, AdminClient::enroll_device);
-            operator
-                .call(identity.enrollment(), method, CALL_TIME_MAX)
-                .await?;
+            enroll(cluster, &identity).await?;
             anyhow::Ok(identity)
         };
         let (stolen, sold) = (enrol("stolen", true).await?, enrol("sold", false).await?);
 
-        for node in lost {
-            cluster.node(node).kill();
-        }
+        kill_nodes(cluster, &lost);
         let site = stolen.site.to_string();
-        let revoke = [
-            "admin", "device", "revoke", "--reason", "theft", "--site", &site, "--device",
-        ];
-        cluster.cli().run(0, &[&revoke[..], &["stolen"]].concat())?;
-        let partly = cluster.cli().error(4, &[&revoke[..], &["sold"]].concat())?;
-        ensure!(partly.contains("the device is revoked"), "{partly}");
+        let revoke = format!("admin device revoke --reason theft --site {site} --device");
+        cluster.ok(&format!("{revoke} stolen"))?;
+        let partly = cluster.cli().error(4, &words(&format!("{revoke} sold")))?;
+        partly.says("the device is revoked")?;
         for device in [&stolen, &sold] {
-            let is_refused = async |_: &GetStatusResponse| {
-                let login = async { Raw::log_in_as(device, channel(cluster).await?).await };
-                login.await.is_err()
-            };
+            let is_refused = async |_: &GetStatusResponse| log_in(cluster, device).await.is_err();
             cluster.await_status("it is refused", is_refused).await?;
         }
         Ok(())

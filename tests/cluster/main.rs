@@ -13,6 +13,8 @@ mod bucket;
 mod cards;
 mod cases;
 mod chaos;
+mod checks;
+mod commands;
 mod counter;
 mod damage;
 mod demo;
@@ -57,14 +59,16 @@ mod resend;
 mod rotation;
 mod rules;
 mod rust_client;
+mod sales;
 mod sandbox;
 mod scaling;
 mod scenarios;
 mod schemes;
 mod set_aside;
+mod setup;
 mod statements;
 mod station;
-mod stock;
+
 mod stock_differences;
 #[path = "../released/stored/mod.rs"]
 mod stored;

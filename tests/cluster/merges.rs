@@ -1,26 +1,28 @@
 //! Shards are merged while counters sell, a reader follows the feed, and an archiver follows the log.
 
-use std::{
-    collections::BTreeSet,
-    path::{Path, PathBuf},
-    time::Duration,
-};
+use std::{collections::BTreeSet, path::PathBuf, time::Duration};
 
 use anyhow::ensure;
 use quorate_harness::{
     archive::{Archive, Archiver},
     cli::Cli,
-    cluster::{Cluster, ClusterOptions},
+    cluster::Cluster,
     judge::judge,
     pepper,
     shelves::Shelves,
     with_cluster,
     workload::{Workload, WorkloadOptions},
 };
-use quorate_link::IntegrationRole;
 use serde_json::Value;
 
-use crate::{PROGRAM, archive::compare};
+use crate::{
+    archive::compare,
+    checks::ensure_gaps,
+    commands::{Commands as _, feed_events, feed_reader},
+    sales::Sales,
+    setup::{with_nodes, with_shards},
+    station::rows,
+};
 
 const SALES: u64 = 150;
 const TIME_MAX: Duration = Duration::from_secs(90);
@@ -35,9 +37,8 @@ struct Reader {
 
 impl Reader {
     fn new(cluster: &Cluster) -> anyhow::Result<Self> {
-        let context = cluster.integration(IntegrationRole::Feed)?;
         Ok(Self {
-            cli: Cli::new(Path::new(PROGRAM), &context),
+            cli: feed_reader(cluster)?,
             cursor: cluster.path("feed.cursor"),
             ids: BTreeSet::new(),
         })
@@ -45,11 +46,8 @@ impl Reader {
 
     /// Reads to the end. Fails on an event that it has read before, and on one that reports a gap.
     fn read(&mut self) -> anyhow::Result<()> {
-        let cursor = self.cursor.display().to_string();
-        let output = self.cli.output(&["admin", "feed", "--cursor", &cursor])?;
-        ensure!(output.status.success(), "{output:?}");
-        for event in serde_json::Deserializer::from_slice(&output.stdout).into_iter::<Value>() {
-            let event = event?;
+        let options = format!("--cursor {}", self.cursor.display());
+        for event in feed_events(&self.cli, &options)? {
             ensure!(event["request_id"] != "", "{event}");
             ensure!(self.ids.insert(event["id"].to_string()), "twice: {event}");
         }
@@ -57,14 +55,9 @@ impl Reader {
     }
 }
 
-fn admin(cluster: &Cluster, arguments: &str) -> anyhow::Result<Value> {
-    let arguments: Vec<&str> = ["admin"].into_iter().chain(arguments.split(' ')).collect();
-    cluster.cli().run(0, &arguments)
-}
-
 /// The daily report without its denials. These include checks, which a leader logs only now and then.
 fn daily_sales(cluster: &Cluster) -> anyhow::Result<Vec<Value>> {
-    let mut days: Vec<Value> = serde_json::from_value(admin(cluster, "report daily")?)?;
+    let mut days: Vec<Value> = serde_json::from_value(cluster.ok("admin report daily")?)?;
     ensure!(!days.is_empty());
     for day in &mut days {
         (day["denials"], day["denied_checks"]) = (Value::Null, Value::Null);
@@ -74,49 +67,33 @@ fn daily_sales(cluster: &Cluster) -> anyhow::Result<Vec<Value>> {
 
 #[test]
 fn shards_are_merged_while_each_node_is_killed_and_a_backup_is_made() {
-    let options = ClusterOptions {
-        nodes: 4,
-        shards: 10,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
-        let workload = Workload::start(cluster, WorkloadOptions::with_slips(41))?;
-        workload.await_grants(SALES, TIME_MAX).await?;
-        let planned = admin(cluster, "shard merge --until 2 --dry-run")?;
-        ensure!(
-            planned["merges"].as_array().map(Vec::len) == Some(8),
-            "{planned}"
-        );
-        admin(cluster, "shard merge --shard 4 --watch")?;
+    with_cluster(with_nodes(4, 10), async |cluster| {
+        let sales = Sales::start(cluster, WorkloadOptions::with_slips(41)).await?;
+        let planned = cluster.ok("admin shard merge --until 2 --dry-run")?;
+        ensure!(rows(&planned["merges"]).count() == 8, "{planned}");
+        cluster.ok("admin shard merge --shard 4 --watch")?;
         for (node, shards) in [(1, 7), (2, 5), (3, 4)] {
-            admin(cluster, &format!("shard merge --until {shards}"))?;
-            cluster.node(node).kill();
-            workload.await_grants(SALES, TIME_MAX).await?;
-            cluster.node(node).start(&[])?;
+            cluster.ok(&format!("admin shard merge --until {shards}"))?;
+            sales.go_on_without(cluster, node).await?;
             cluster.await_operations().await?;
             cluster.await_whole().await?;
         }
         let archive = Archive::new(cluster)?;
-        admin(cluster, "shard merge --until 2")?;
+        cluster.ok("admin shard merge --until 2")?;
         archive.create(cluster)?;
         let verify = archive.arguments(&["admin", "backup", "verify"]);
         cluster.cli().run(0, &verify)?;
         cluster.await_operations().await?;
         ensure!(cluster.await_whole().await?.shards.len() == 1 + 2);
-        println!("{}", judge(cluster, &workload.finish().await?, true).await?);
-        Ok(())
+        sales.finish(cluster).await
     });
 }
 
 #[test]
 fn the_feed_the_reports_and_the_archive_go_on_across_merges() {
-    let options = ClusterOptions {
-        shards: 4,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_shards(4), async |cluster| {
         Shelves::stock_up(cluster).await?;
-        admin(cluster, "feed on")?;
+        cluster.ok("admin feed on")?;
         let mut archiver = Archiver::start(cluster).await?;
         let mut reader = Reader::new(cluster)?;
         let workload = Workload::start(cluster, WorkloadOptions::new(42))?;
@@ -125,26 +102,22 @@ fn the_feed_the_reports_and_the_archive_go_on_across_merges() {
             reader.read()?;
             // These events are still unread when their shards end.
             workload.await_grants(SALES, TIME_MAX).await?;
-            admin(cluster, &format!("shard {operation} --watch"))?;
+            cluster.ok(&format!("admin shard {operation} --watch"))?;
         }
         pepper::replace(cluster).await?;
         archiver.await_current(cluster).await?;
-        ensure!(
-            archiver.counter("gaps") == 0.0,
-            "{}",
-            archiver.process.log()
-        );
+        ensure_gaps(&archiver, 0.0)?;
         // It has to find the shards that began and ended while it was away.
         archiver.process.kill();
-        admin(cluster, "shard split --until 4 --watch")?;
-        admin(cluster, "shard merge --until 1 --watch")?;
+        cluster.ok("admin shard split --until 4 --watch")?;
+        cluster.ok("admin shard merge --until 1 --watch")?;
         archiver.process.start(&[])?;
         workload.await_grants(SALES, TIME_MAX).await?;
         let mut history = workload.finish().await?;
         history.add_pepper_replaced();
         println!("{}", judge(cluster, &history, true).await?);
 
-        let totals = admin(cluster, "verify")?["totals"].clone();
+        let totals = cluster.ok("admin verify")?["totals"].clone();
         let count = |name: &str| totals[name].as_u64();
         let events = count("grants").unwrap_or(0) + count("voids").unwrap_or(0);
         reader.read()?;
@@ -154,11 +127,7 @@ fn the_feed_the_reports_and_the_archive_go_on_across_merges() {
             reader.ids.len()
         );
         archiver.await_current(cluster).await?;
-        ensure!(
-            archiver.counter("gaps") == 0.0,
-            "{}",
-            archiver.process.log()
-        );
+        ensure_gaps(&archiver, 0.0)?;
         archiver.process.stop(&cluster.env).await?;
 
         let days = daily_sales(cluster)?;

@@ -1,16 +1,20 @@
 //! `quorate demo` and `quorate migrate operator` on the files of a demo of release 2891c27.
 
-use std::{fs, os::unix::fs::PermissionsExt as _, path::Path};
+use std::{fs, path::Path};
 
 use anyhow::ensure;
 use quorate_harness::cli::Cli;
 use quorate_link::{Env, Role, certs::CertificateAuthority};
 use quorate_proto::ids::NodeId;
 use quorate_released::{archive, certificate::operator_without_roles, clock::WallClock};
+use serde_json::json;
 
 use crate::{
     PROGRAM,
+    checks::Fields as _,
+    commands::Commands as _,
     demo::{Demo, free_port_base},
+    setup::write_secret,
 };
 
 const FIXTURE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/released/a");
@@ -34,24 +38,18 @@ fn the_demo_converts_its_directory_and_denies_a_used_ration() -> anyhow::Result<
     // What an interrupted conversion leaves.
     fs::create_dir_all(root.join("migrating/node-1/data/db"))?;
     let demo = start()?;
-    let upgrade = cli.run(0, &["admin", "upgrade", "status"])?;
+    let upgrade = cli.ok("admin upgrade status")?;
     ensure!(
         upgrade["cluster_version"] == upgrade["nodes"][0]["last"],
         "the demo finishes its upgrade: {upgrade}"
     );
     let denied = cli.run(3, &["sell", SERVED])?;
-    ensure!(
-        denied["verdict"]["reason"] == "DENIAL_REASON_OVER_LIMIT",
-        "{denied}"
-    );
-    let stock = cli.run(0, &["stock", "show"])?;
-    ensure!(
-        stock["products"][1]["on_hand"] == 240,
-        "no goods are added: {stock}"
-    );
-    cli.run(0, &["admin", "verify"])?;
+    denied.has(json!({"verdict/reason": "DENIAL_REASON_OVER_LIMIT"}))?;
+    let stock = cli.ok("stock show")?;
+    stock.has(json!({"products/1/on_hand": 240}))?;
+    cli.ok("admin verify")?;
     let sites = root.join("sites.csv").display().to_string();
-    cli.run(0, &["admin", "sites", "import", &sites])?;
+    cli.ok(&format!("admin sites import {sites}"))?;
     demo.end()?;
     ensure!(
         root.join("format-1/node-1/data/NODE").exists(),
@@ -75,35 +73,19 @@ fn the_demo_converts_its_directory_and_denies_a_used_ration() -> anyhow::Result<
 
 fn an_operator_gets_only_the_roles_that_are_named(root: &Path, cli: &Cli) -> anyhow::Result<()> {
     let path = |name: &str| root.join(name).display().to_string();
-    let (old, used) = (
-        path("format-1/operator/operator.pem"),
-        path("operator/operator.pem"),
-    );
+    let old = path("format-1/operator/operator.pem");
+    let used = path("operator/operator.pem");
     fs::copy(&old, &used)?;
-    let refused = cli.error(2, &["admin", "status"])?;
-    ensure!(refused.contains("quorate migrate operator"), "{refused}");
+    cli.refuses("admin status", "quorate migrate operator")?;
 
     let (ca, key) = (path("ca/ca.pem"), path("ca/ca.key"));
-    let files = [
-        "--from",
-        &old,
-        "--to",
-        &used,
-        "--ca",
-        &ca,
-        "--authority-key",
-        &key,
-    ];
-    let migrate = [&["migrate", "operator", "--roles", "auditor"][..], &files].concat();
-    let refused = cli.error(2, &migrate)?;
-    ensure!(refused.contains("is not replaced"), "{refused}");
+    let files = format!("--from {old} --to {used} --ca {ca} --authority-key {key}");
+    let migrate = format!("migrate operator --roles auditor {files}");
+    cli.refuses(&migrate, "is not replaced")?;
     fs::remove_file(&used)?;
-    let issued = cli.run(0, &migrate)?;
-    ensure!(
-        issued["operator"] == "demo" && issued["roles"][0] == "auditor",
-        "{issued}"
-    );
-    cli.run(0, &["admin", "report", "daily"])?;
+    let issued = cli.ok(&migrate)?;
+    issued.has(json!({"operator": "demo", "roles/0": "auditor"}))?;
+    cli.ok("admin report daily")?;
     cli.error(2, &["admin", "history", SERVED]).map(drop)
 }
 
@@ -122,18 +104,10 @@ fn lay_out(root: &Path, port_base: u16) -> anyhow::Result<()> {
     ];
     for file in nodes.iter().map(String::as_str).chain(others) {
         let mut text = fs::read_to_string(root.join(file))?.replace("127.0.77.1", "127.0.0.1");
-        for (before, offset) in [
-            ("= ", 0),
-            (":", 0),
-            (":", 50),
-            (":", 101),
-            (":", 102),
-            (":", 103),
-        ] {
-            text = text.replace(
-                &format!("{before}{}", 9400 + offset),
-                &format!("{before}{}", port_base + offset),
-            );
+        text = text.replace("= 9400", &format!("= {port_base}"));
+        for offset in [0, 50, 101, 102, 103] {
+            let [old, new] = [9400, port_base].map(|base| format!(":{}", base + offset));
+            text = text.replace(&old, &new);
         }
         fs::write(root.join(file), text)?;
     }
@@ -143,11 +117,7 @@ fn lay_out(root: &Path, port_base: u16) -> anyhow::Result<()> {
         let path = root.join(name);
         fs::create_dir_all(path.with_file_name(""))?;
         fs::write(path.with_extension("pem"), cert)?;
-        fs::write(path.with_extension("key"), key)?;
-        Ok(fs::set_permissions(
-            path.with_extension("key"),
-            fs::Permissions::from_mode(0o600),
-        )?)
+        write_secret(path.with_extension("key"), key)
     };
     write("ca/ca", authority.cert_pem(), &authority.key_pem())?;
     let nodes = [1, 2, 3].map(|id| (format!("node-{id}/node"), Role::Node(NodeId(id))));

@@ -1,7 +1,5 @@
 //! Metrics, probes and the log follow a cluster through a backup and an outage. `make test-alerts` tests the alerts.
 
-use std::time::Duration;
-
 use anyhow::ensure;
 use quorate_harness::{
     archive::Archive,
@@ -12,28 +10,19 @@ use quorate_harness::{
 };
 use quorate_link::Env;
 
-use crate::PROGRAM;
-
-const WAIT_TIME_MAX: Duration = Duration::from_secs(90);
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
-
-async fn until(env: &Env, what: &str, mut holds: impl FnMut() -> bool) -> anyhow::Result<()> {
-    let give_up = env.monotonic() + WAIT_TIME_MAX;
-    while !holds() {
-        ensure!(env.monotonic() < give_up, "waited in vain until {what}");
-        env.sleep(POLL_INTERVAL).await;
-    }
-    Ok(())
-}
+use crate::{
+    checks::until,
+    commands::Commands as _,
+    setup::{kill_nodes, start_nodes, with_shards},
+};
 
 async fn await_metric(
-    env: &Env,
     address: &str,
     series: &str,
     is_expected: impl Fn(f64) -> bool,
 ) -> anyhow::Result<()> {
     let holds = || metric(address, series).is_ok_and(|it| it.is_some_and(&is_expected));
-    until(env, &format!("{series} was as expected"), holds).await
+    until(&Env::system(), &format!("{series} was as expected"), holds).await
 }
 
 async fn await_ready(cluster: &Cluster) -> anyhow::Result<()> {
@@ -44,9 +33,8 @@ async fn await_ready(cluster: &Cluster) -> anyhow::Result<()> {
 
 fn options() -> ClusterOptions {
     ClusterOptions {
-        shards: 2,
         serves_metrics: true,
-        ..ClusterOptions::new(PROGRAM)
+        ..with_shards(2)
     }
 }
 
@@ -59,9 +47,9 @@ fn a_lost_majority_shows_in_metrics_and_probes_and_is_one_line_of_the_log() {
         let node = cluster.node_metrics_addresses()[0].clone();
         let gateway = cluster.gateway_metrics_addresses()[0].clone();
         let has_leader = "quorate_node_shard_has_leader{shard=\"1\"}";
-        cluster.cli().run(0, &["sell", &citizens::number(1)])?;
+        cluster.ok(&format!("sell {}", citizens::number(1)))?;
         await_ready(cluster).await?;
-        await_metric(&env, &node, has_leader, |it| it == 1.0).await?;
+        await_metric(&node, has_leader, |it| it == 1.0).await?;
         for address in [&node, &gateway] {
             let (_, text) = get(address, "/metrics")?;
             for id in [&citizens::number(1)[..6], SITES[0], "till-1"] {
@@ -74,18 +62,16 @@ fn a_lost_majority_shows_in_metrics_and_probes_and_is_one_line_of_the_log() {
         let logged = |cluster: &mut Cluster, words: &str| {
             cluster.node(1).log_since(before).matches(words).count()
         };
-        cluster.node(2).kill();
-        cluster.node(3).kill();
+        kill_nodes(cluster, &[2, 3]);
         until(&env, "the loss was logged", || logged(cluster, LOST) > 0).await?;
         ensure!(metric(&node, has_leader)? == Some(0.0));
-        await_metric(&env, &gateway, "quorate_gateway_ready", |it| it == 0.0).await?;
+        await_metric(&gateway, "quorate_gateway_ready", |it| it == 0.0).await?;
         let (status, why) = get(&node, "/ready")?;
         ensure!(status == 503 && why.contains("no leader"), "{status} {why}");
         ensure!(get(&node, "/live")?.0 == 200 && get(&gateway, "/live")?.0 == 200);
         ensure!(logged(cluster, "Connection refused") > 0, "no cause");
 
-        cluster.node(2).start(&[])?;
-        cluster.node(3).start(&[])?;
+        start_nodes(cluster, &[2, 3])?;
         await_ready(cluster).await?;
         let is_back = || logged(cluster, "a majority again") > 0;
         until(&env, "the end was logged", is_back).await?;
@@ -124,13 +110,12 @@ fn a_node_logs_each_election_that_it_wins() {
 fn a_restarted_gateway_knows_when_the_last_backup_was_completed() {
     const COMPLETED: &str = "quorate_gateway_last_backup_timestamp_seconds";
     with_cluster(options(), async |cluster| {
-        let env = cluster.env.clone();
         let gateway = cluster.gateway_metrics_addresses()[0].clone();
-        await_metric(&env, &gateway, COMPLETED, |it| it == 0.0).await?;
-        let began = (env.unix_ms() / 1000) as f64;
+        await_metric(&gateway, COMPLETED, |it| it == 0.0).await?;
+        let began = (cluster.env.unix_ms() / 1000) as f64;
         Archive::new(cluster)?.create(cluster)?;
         cluster.gateways[0].kill();
         cluster.gateways[0].start(&[])?;
-        await_metric(&env, &gateway, COMPLETED, |it| it >= began).await
+        await_metric(&gateway, COMPLETED, |it| it >= began).await
     });
 }

@@ -8,10 +8,10 @@ mod repair;
 mod station;
 
 use std::{
-    collections::BTreeMap,
+    collections::{BTreeMap, BTreeSet},
     fs,
-    path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    path::Path,
+    process::{Command, Stdio},
     time::Duration,
 };
 
@@ -19,17 +19,20 @@ use anyhow::{Context as _, Result, ensure};
 use quorate_harness::{
     archive::{Archive, complete_until_ms},
     cli::Cli,
-    cluster::{Cluster, ClusterOptions, SITES},
+    cluster::{Cluster, SITES},
     need,
     shelves::drained,
     with_cluster,
 };
-use quorate_link::{CLOCK_SPEED_MAX, IntegrationRole};
-use quorate_proto::admin::GetStatusResponse;
+use quorate_link::CLOCK_SPEED_MAX;
 use serde_json::{Value, json};
 
 use self::station::{Books, Place, Station, millilitres};
-use crate::PROGRAM;
+use crate::{
+    checks::{Fields as _, soon},
+    commands::{Commands as _, feed_reader, json_lines, saved},
+    setup::{Running, with_shards},
+};
 
 const FUEL: &str = "\
 id: fuel
@@ -60,10 +63,7 @@ fn statements_the_feed_and_the_stations_agree() {
     let days =
         std::env::var("QUORATE_MONTH_DAYS").map_or(2, |days| days.parse().expect("a number"));
     let starts_at = format!("{FIRST_DAY}T00:00Z").parse().expect("a time");
-    let options = ClusterOptions {
-        shards: 3,
-        ..ClusterOptions::new(PROGRAM).clock(starts_at, CLOCK_SPEED_MAX)
-    };
+    let options = with_shards(3).clock(starts_at, CLOCK_SPEED_MAX);
     // Half a day is left for the restores and the repair.
     let part = (DAY * days).saturating_sub(DAY / 2) / 5;
     with_cluster(options, async |cluster| play(cluster, part).await);
@@ -72,52 +72,34 @@ fn statements_the_feed_and_the_stations_agree() {
 /// The month has five parts of this length.
 async fn play(cluster: &mut Cluster, part: Duration) -> Result<()> {
     let (duckdb, feed) = (need("duckdb")?, cluster.path("feed.jsonl"));
-    let (program, register) = (cluster.path("fuel.yaml"), cluster.path("register.csv"));
-    fs::write(&program, FUEL)?;
-    fs::write(
-        &register,
-        format!("id,feed_reference\n{},{}\n", VICTIM.0, VICTIM.1),
-    )?;
-    run(
-        &cluster.cli(),
-        0,
-        &format!("admin program apply --now {}", program.display()),
-    )?;
-    run(
-        &cluster.cli(),
-        0,
-        &format!(
-            "admin register import {} --program fuel",
-            register.display()
-        ),
-    )?;
+    let program = saved(cluster, "fuel.yaml", FUEL)?;
+    let register = format!("id,feed_reference\n{},{}\n", VICTIM.0, VICTIM.1);
+    let register = saved(cluster, "register.csv", &register)?;
+    cluster.ok(&format!("admin program apply --now {program}"))?;
+    cluster.ok(&format!("admin register import {register} --program fuel"))?;
     cluster.await_whole().await?;
-    let reader = reader_of(cluster)?;
-    ensure!(
-        reader
-            .error(2, &["admin", "feed"])?
-            .contains("the feed is off")
-    );
-    ensure!(run(&cluster.cli(), 0, "admin feed on")?["is_on"] == true);
+    let reader = feed_reader(cluster)?;
+    reader.refuses("admin feed", "the feed is off")?;
+    ensure!(cluster.ok("admin feed on")?["is_on"] == true);
     let refused = cluster.cli().output(&["admin", "feed"])?;
     ensure!(
         !refused.status.success() && refused.stdout.is_empty(),
         "an operator reads the feed"
     );
 
-    let mut follower = Follower::start(&reader, &feed)?;
+    let mut follower = follow(&reader, &feed)?;
     let stations = (0..SITES.len()).map(|number| Station::new(cluster, number));
     let mut stations = stations.collect::<Result<Vec<_>>>()?;
     trade(cluster, &mut stations, part).await?;
     theft(cluster, &mut stations).await?;
-    run(&cluster.cli(), 0, "admin shard split --shard 1")?;
+    cluster.ok("admin shard split --shard 1")?;
     trade(cluster, &mut stations, part).await?;
     cluster.await_operations().await?;
     let leader = cluster.busiest_leader().await?;
     cluster.node(leader).kill();
     // The reader dies too, in the middle of whatever it does.
     drop(follower);
-    follower = Follower::start(&reader, &feed)?;
+    follower = follow(&reader, &feed)?;
     trade(cluster, &mut stations, part).await?;
     cluster.node(leader).start(&[])?;
     trade(cluster, &mut stations, part).await?;
@@ -141,7 +123,7 @@ async fn play(cluster: &mut Cluster, part: Duration) -> Result<()> {
     }
     trade(new, &mut stations, part).await?;
     drained(new).await?;
-    read_feed(&reader_of(new)?, &feed)?;
+    read_feed(&feed_reader(new)?, &feed)?;
 
     let new = &mut repair::slow_successor(new).await?;
     for (number, station) in stations.iter_mut().enumerate() {
@@ -153,7 +135,7 @@ async fn play(cluster: &mut Cluster, part: Duration) -> Result<()> {
         station.upload(true).await?;
     }
     drained(new).await?;
-    read_feed(&reader_of(new)?, &feed)?;
+    read_feed(&feed_reader(new)?, &feed)?;
 
     let still_closed = closed_days(new)?;
     let changed = closed.iter().find(|line| !still_closed.contains(line));
@@ -171,30 +153,20 @@ async fn play(cluster: &mut Cluster, part: Duration) -> Result<()> {
 async fn end_and_remove(cluster: &Cluster, station: &mut Station) -> Result<()> {
     // A program can be removed 35 days after its end. The end is dated back, which saves 14 minutes.
     let end = "  - {id: end, from: 2026-04-01T00:00, closed: true}\n";
-    let (cli, file) = (cluster.cli(), cluster.path("ended.yaml"));
-    fs::write(&file, format!("{FUEL}{end}"))?;
-    run(
-        &cli,
-        0,
-        &format!("admin program apply --now {}", file.display()),
-    )?;
+    let file = saved(cluster, "ended.yaml", &format!("{FUEL}{end}"))?;
+    let cli = cluster.cli();
+    cli.ok(&format!("admin program apply --now {file}"))?;
     cluster.await_whole().await?;
     ensure!(
         station.fill_up("ZZE0001", 1_000).await? == 0,
         "a sale after the end"
     );
-    run(&cli, 0, "admin program remove fuel --yes")?;
-    let is_erased = async |_: &GetStatusResponse| {
-        run(&cli, 0, "admin verify").is_ok_and(|found| found["totals"]["citizens"] == 0)
-    };
-    cluster
-        .await_status("the records are erased", is_erased)
-        .await
-        .map(drop)
+    cli.ok("admin program remove fuel --yes")?;
+    soon(|| cli.ok("admin verify")?.has(json!({"totals/citizens": 0}))).await
 }
 
 fn check_unsettled(cluster: &Cluster, stations: &[Station]) -> Result<()> {
-    let listed = run(&cluster.cli(), 0, "admin report unsettled")?;
+    let listed = cluster.ok("admin report unsettled")?;
     let listed = sums(listed.as_array().context("no sales")?, "quantity")?;
     let mut own = Books::of(stations).unsettled;
     own.retain(|_, ml| *ml != 0);
@@ -224,7 +196,7 @@ async fn theft(cluster: &Cluster, stations: &mut [Station]) -> Result<()> {
         "admin grant {} --program fuel --line petrol=40 --reason theft --case 1",
         VICTIM.0
     );
-    run(&cluster.cli(), 0, &grant)?;
+    cluster.ok(&grant)?;
     ensure!(stations[1].fill_up(VICTIM.0, 60_000).await? == 40_000);
     Ok(())
 }
@@ -248,7 +220,7 @@ fn compare_books(
     );
 
     let period = format!("--program fuel --from {FIRST_DAY}");
-    let lines = run(&cluster.cli(), 0, &format!("admin report sites {period}"))?;
+    let lines = cluster.ok(&format!("admin report sites {period}"))?;
     let lines = lines.as_array().context("no lines")?;
     let column = |name: &str| sums(lines, name);
     let (sold, returned) = (column("sold")?, column("returned")?);
@@ -263,12 +235,10 @@ fn compare_books(
             "{name} is {stated:?}, and the stations have {own:?}"
         );
     }
-    ensure!(
-        lines
-            .iter()
-            .all(|it| it["recheck_from"] != "" && it["program"] == "fuel" && it["unit"] == "L"),
-        "{lines:?}"
-    );
+    for line in lines {
+        ensure!(line["recheck_from"] != "", "{line}");
+        line.has(json!({"program": "fuel", "unit": "L"}))?;
+    }
     let net: Sums = sold
         .iter()
         .map(|(place, sold)| (place.clone(), sold - returned[place] - unsettled[place]))
@@ -287,10 +257,8 @@ fn compare_books(
         "{lines:?} does not end with {on_hand:?}"
     );
     let total = |sums: &Sums| sums.values().sum::<i64>();
-    let (paper, late) = (
-        total(&column("sold_on_paper")?),
-        total(&column("sold_late")?),
-    );
+    let paper = total(&column("sold_on_paper")?);
+    let late = total(&column("sold_late")?);
     let (unsettled, unrecorded) = (total(&unsettled), total(&unrecorded));
     let lost = total(&handed_over) - total(&paid) - unsettled;
     ensure!(
@@ -311,7 +279,7 @@ fn compare_books(
     );
 
     // A site gets its own lines, and has no way to name another.
-    let own = run(&cluster.cli(), 0, &format!("stock statement {period}"))?;
+    let own = cluster.ok(&format!("stock statement {period}"))?;
     let own = sums(own.as_array().context("no lines")?, "sold")?;
     ensure!(
         own.iter()
@@ -352,10 +320,7 @@ fn summed_up(duckdb: &Path, feed: &Path) -> Result<Sums> {
 
 fn check_notices_and_references(feed: &Path) -> Result<()> {
     let text = fs::read_to_string(feed)?;
-    let events = text
-        .lines()
-        .map(serde_json::from_str)
-        .collect::<Result<Vec<Value>, _>>()?;
+    let events = json_lines(&text)?;
     let notices: Vec<_> = events.iter().filter(|it| it["note"] != "").collect();
     // Both shards are repaired between two reads, which gives one notice.
     let expected =
@@ -364,40 +329,24 @@ fn check_notices_and_references(feed: &Path) -> Result<()> {
         notices.iter().map(|it| &it["kind"]).eq(&expected),
         "{notices:?}"
     );
-    let ids = events
-        .iter()
-        .take_while(|it| it["note"] == "")
-        .map(|it| it["id"].as_str());
-    let mut ids: Vec<_> = ids.collect();
-    ids.sort_unstable();
+    let mut ids = BTreeSet::new();
+    for event in events.iter().take_while(|it| it["note"] == "") {
+        let is_new = ids.insert(event["id"].as_str());
+        ensure!(is_new, "repeated before the restore: {event}");
+    }
+    let references = BTreeSet::from_iter(events.iter().filter_map(|it| it["reference"].as_str()));
     ensure!(
-        ids.windows(2).all(|it| it[0] != it[1]),
-        "an event was repeated before the restore"
-    );
-    let mut references: Vec<_> = events
-        .iter()
-        .filter_map(|it| it["reference"].as_str())
-        .collect();
-    references.sort_unstable();
-    references.dedup();
-    ensure!(
-        references == ["", VICTIM.1] && !text.contains(VICTIM.0),
+        references == BTreeSet::from(["", VICTIM.1]) && !text.contains(VICTIM.0),
         "{references:?}"
     );
     Ok(())
 }
 
 fn closed_days(cluster: &Cluster) -> Result<Vec<Value>> {
-    let lines = run(
-        &cluster.cli(),
-        0,
-        &format!("admin report sites --by-day --month {MONTH}"),
-    )?;
-    let lines = lines.as_array().context("no lines")?.iter();
-    Ok(lines
-        .filter(|it| it["is_closed"] == true)
-        .cloned()
-        .collect())
+    let lines = cluster.ok(&format!("admin report sites --by-day --month {MONTH}"))?;
+    let mut lines: Vec<Value> = serde_json::from_value(lines)?;
+    lines.retain(|line| line["is_closed"] == true);
+    Ok(lines)
 }
 
 /// One column of litres, by site and product.
@@ -415,32 +364,13 @@ fn sums(lines: &[Value], column: &str) -> Result<Sums> {
     Ok(sums)
 }
 
-fn reader_of(cluster: &Cluster) -> Result<Cli> {
-    let context: PathBuf = cluster.integration(IntegrationRole::Feed)?;
-    Ok(Cli::new(Path::new(PROGRAM), &context))
-}
-
 fn read_feed(reader: &Cli, feed: &Path) -> Result<()> {
-    run(reader, 0, &format!("admin feed --out {}", feed.display())).map(drop)
+    reader
+        .ok(&format!("admin feed --out {}", feed.display()))
+        .map(drop)
 }
 
-/// Runs a command whose arguments have no spaces.
-fn run(cli: &Cli, code: i32, line: &str) -> Result<Value> {
-    cli.run(code, &line.split(' ').collect::<Vec<_>>())
-}
-
-/// `admin feed --follow`. It is killed when it is dropped.
-struct Follower(Child);
-
-impl Follower {
-    fn start(reader: &Cli, feed: &Path) -> Result<Self> {
-        let mut command = reader.command(&["admin", "feed", "--follow", "--out"]);
-        Ok(Self(command.arg(feed).stderr(Stdio::null()).spawn()?))
-    }
-}
-
-impl Drop for Follower {
-    fn drop(&mut self) {
-        let _ended = self.0.kill().and_then(|()| self.0.wait());
-    }
+fn follow(reader: &Cli, feed: &Path) -> Result<Running> {
+    let mut command = reader.command(&["admin", "feed", "--follow", "--out"]);
+    Ok(Running(command.arg(feed).stderr(Stdio::null()).spawn()?))
 }

@@ -4,19 +4,21 @@ mod faults;
 
 use std::{
     fs,
-    os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
 };
 
 use anyhow::{Context as _, ensure};
 use quorate_backup_format::{Archive, Directory};
-use quorate_harness::{cli::Cli, cluster::ClusterOptions, with_cluster};
-use serde_json::Value;
+use quorate_harness::{cli::Cli, with_cluster};
+use serde_json::{Value, json};
 use tempfile::TempDir;
 
 use crate::{
     PROGRAM,
     bucket::{self, BUCKET, BucketServer, front::Front},
+    checks::{Fields as _, Text as _},
+    setup::{with_shards, write_secret},
+    station::rows,
 };
 
 const KEY: u8 = 0x5a;
@@ -61,12 +63,7 @@ impl Machine {
     }
 
     fn set_key(&self, byte: u8) -> anyhow::Result<()> {
-        let path = self.path("key");
-        fs::write(&path, format!("{byte:02x}").repeat(32))?;
-        Ok(fs::set_permissions(
-            path,
-            fs::Permissions::from_mode(0o600),
-        )?)
+        write_secret(self.path("key"), format!("{byte:02x}").repeat(32))
     }
 
     /// Runs `quorate admin backup`. Returns its output, or its error if `code` is not 0.
@@ -82,9 +79,7 @@ impl Machine {
     }
 
     fn fails(&self, code: i32, command: &str, place: &str, words: &str) -> anyhow::Result<()> {
-        let error = self.run(code, command, place)?.to_string();
-        ensure!(error.contains(words), "no `{words}` in {error}");
-        Ok(())
+        self.run(code, command, place)?.says(words).map(drop)
     }
 }
 
@@ -109,11 +104,7 @@ fn upload(directory: &Path, store: &BucketServer, prefix: &str) -> anyhow::Resul
 
 #[test]
 fn backups_in_a_locked_bucket_are_checked_repaired_and_pruned() {
-    let options = ClusterOptions {
-        shards: 2,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_shards(2), async |cluster| {
         let store = BucketServer::start()?;
         let front = Front::start(store.address)?;
         let mut machine = Machine::behind(&front)?;
@@ -156,7 +147,7 @@ fn foreign_objects_are_no_backups(machine: &Machine, store: &BucketServer) -> an
     }
     machine.run(0, "verify", &place("a"))?;
     let listed = machine.run(0, "list", &place("a"))?;
-    ensure!(listed.as_array().map(Vec::len) == Some(2), "{listed}");
+    ensure!(rows(&listed).count() == 2, "{listed}");
     machine.set_key(KEY + 1)?;
     machine.fails(2, "create", &place("a"), "another key")?;
     machine.set_key(KEY)
@@ -209,10 +200,7 @@ fn a_prune_reports_the_versions_that_remain(
     ensure!(store.names()? == before, "a dry run has changed the bucket");
     let pruned = machine.run(0, "prune --keep-days=1", &place)?;
     ensure!(pruned["backups"] == dry["backups"], "{dry} {pruned}");
-    ensure!(
-        pruned["backups_kept"] == 3 && pruned["versions_remain"] == true,
-        "{pruned}"
-    );
+    pruned.has(json!({"backups_kept": 3, "versions_remain": true}))?;
     let data_files = pruned["data_files"].as_u64().context("no count")?;
     let deleted = before.len() - store.names()?.len();
     ensure!(
@@ -221,8 +209,7 @@ fn a_prune_reports_the_versions_that_remain(
     );
     machine.run(0, "verify", &place)?;
     let in_directory = machine.run(0, "prune --keep-days=1", &machine.path("backups"))?;
-    ensure!(in_directory["versions_remain"] == false, "{in_directory}");
-    Ok(())
+    in_directory.has(json!({"versions_remain": false}))
 }
 
 #[test]

@@ -1,6 +1,6 @@
 //! What an operator is told whose certificate ends soon, or is not accepted, and what a server's probe says after the end of its own.
 
-use std::{fs, process::Command, time::Duration};
+use std::{fs, process::Command};
 
 use anyhow::{Context as _, Result, ensure};
 use jiff::{Timestamp, ToSpan as _, tz::TimeZone};
@@ -16,7 +16,10 @@ use quorate_link::{
 };
 use quorate_proto::ids::NodeId;
 
-use crate::PROGRAM;
+use crate::{
+    PROGRAM,
+    checks::{Text as _, soon},
+};
 
 /// From and until so many days from today.
 fn days(cluster: &Cluster, from: i64, until: i64) -> Result<Validity> {
@@ -53,37 +56,20 @@ fn an_operator_is_warned_in_time_and_then_told_the_cause() {
         let renamed = CertificateAuthority::from_pem("other", &pem, &key)?;
         let foreign = CertificateAuthority::new_valid("other", days(cluster, -9, 20)?)?;
 
+        let (renew, issue) = ("`quorate pki renew`", "pki issue operator");
         for (authority, from, until, code, expected) in [
             (&own, -9, 32, 0, &[][..]),
-            (
-                &own,
-                -9,
-                5,
-                0,
-                &["certificate expires on", "`quorate pki renew`"],
-            ),
+            (&own, -9, 5, 0, &["certificate expires on", renew]),
             (
                 &own,
                 -9,
                 -1,
                 5,
-                &["certificate expired on", "refuses", "`quorate pki renew`"],
+                &["certificate expired on", "refuses", renew],
             ),
             (&own, 2, 99, 5, &["is not valid before", "refuses"]),
-            (
-                &renamed,
-                -9,
-                99,
-                2,
-                &["belongs to another cluster", "pki issue operator"],
-            ),
-            (
-                &foreign,
-                -9,
-                99,
-                5,
-                &["its authority is not in", "pki issue operator"],
-            ),
+            (&renamed, -9, 99, 2, &["belongs to another cluster", issue]),
+            (&foreign, -9, 99, 5, &["its authority is not in", issue]),
         ] {
             let issued =
                 authority.issue_valid(&Role::operator("desk"), &[], days(cluster, from, until)?)?;
@@ -105,9 +91,8 @@ fn an_operator_is_warned_in_time_and_then_told_the_cause() {
         fs::write(context.resolve(&context.value.ca), foreign.cert_pem())?;
         let (ended, said) = run(cluster, "stock show --timeout 3s")?;
         ensure!(ended == Some(5), "{ended:?}: {said}");
-        for words in ["authority expires on", "context of another cluster"] {
-            ensure!(said.contains(words), "{said}");
-        }
+        said.says("authority expires on")?;
+        said.says("context of another cluster")?;
         Ok(())
     });
 }
@@ -134,16 +119,11 @@ fn a_server_is_not_ready_after_its_certificate_has_expired() {
             process.kill();
             process.start(&[])?;
         }
-        let give_up = cluster.env.monotonic() + Duration::from_secs(60);
-        let (nodes, gateways) = (
-            cluster.node_metrics_addresses(),
-            cluster.gateway_metrics_addresses(),
-        );
+
+        let nodes = cluster.node_metrics_addresses();
+        let gateways = cluster.gateway_metrics_addresses();
         for address in [&nodes[0], &gateways[0]] {
-            while get(address, "/live").is_err() {
-                ensure!(cluster.env.monotonic() < give_up, "{address} is silent");
-                cluster.env.sleep(Duration::from_millis(50)).await;
-            }
+            soon(|| get(address, "/live")).await?;
             let (status, why) = get(address, "/ready")?;
             ensure!(status == 503 && why.contains("expired on"), "{why}");
         }

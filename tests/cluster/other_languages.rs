@@ -6,15 +6,18 @@ use std::{fs, os::unix::fs::symlink, path::Path, process::Command};
 use anyhow::ensure;
 use quorate_harness::{
     citizens,
-    cluster::{self, Cluster, ClusterOptions},
+    cluster::{self, Cluster},
     need, with_cluster,
 };
 use quorate_link::Env;
-use serde_json::Value;
+use serde_json::json;
 
 use crate::{
     PROGRAM,
+    checks::Fields as _,
+    commands::json_lines,
     demo::{Demo, free_port_base},
+    setup::with_limit,
 };
 
 const SCRIPT: &str = concat!(
@@ -33,10 +36,7 @@ fn sells(python: &Path, cluster: &Cluster) -> anyhow::Result<()> {
     let error = String::from_utf8_lossy(&output.stderr);
     ensure!(output.status.success(), "{SCRIPT}: {error}");
     let lines = String::from_utf8(output.stdout)?;
-    let answers: Vec<Value> = lines
-        .lines()
-        .map(serde_json::from_str)
-        .collect::<Result<_, _>>()?;
+    let answers = json_lines(&lines)?;
     let [check, sale, repeated, error, slip, again] = &answers[..] else {
         anyhow::bail!("not six answers: {lines}");
     };
@@ -44,10 +44,7 @@ fn sells(python: &Path, cluster: &Cluster) -> anyhow::Result<()> {
     ensure!(sale["sale"]["verdict"]["decision"] == "DECISION_GRANTED");
     ensure!(repeated["repeated"]["repeatedAnswer"] == true);
     ensure!(error["error"] == "UNKNOWN_PROGRAM");
-    ensure!(
-        slip["slip"]["outcome"] == "SLIP_OUTCOME_ACCEPTED",
-        "{slip:#}"
-    );
+    slip.has(json!({"slip/outcome": "SLIP_OUTCOME_ACCEPTED"}))?;
     ensure!(again["slip again"]["outcome"] == "SLIP_OUTCOME_DUPLICATE");
     Ok(())
 }
@@ -55,13 +52,9 @@ fn sells(python: &Path, cluster: &Cluster) -> anyhow::Result<()> {
 #[test]
 fn a_terminal_in_python_sells_online_and_on_paper() -> anyhow::Result<()> {
     let python = need("python")?;
-    let two_a_week = ClusterOptions {
-        limit: 2,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(two_a_week, async |cluster| {
+    with_cluster(with_limit(2), async |cluster| {
         sells(&python, cluster)?;
-        cluster.verify().await.map(|_| ())
+        cluster.verify().await.map(drop)
     });
     Ok(())
 }

@@ -1,32 +1,26 @@
 //! The placement goal changes while counters sell. No sale is lost.
 
-use std::time::Duration;
-
 use anyhow::ensure;
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions},
-    judge::judge,
     with_cluster,
-    workload::{Workload, WorkloadOptions},
+    workload::WorkloadOptions,
 };
 use quorate_proto::admin::{GetStatusResponse, Health};
+use serde_json::json;
 
-use crate::PROGRAM;
-
-const SALES: u64 = 200;
-const SALES_TIME_MAX: Duration = Duration::from_secs(60);
+use crate::{
+    checks::{Fields as _, Text as _},
+    commands::Commands as _,
+    sales::Sales,
+    setup::{kill_nodes, start_nodes, with_nodes},
+    station::rows,
+};
 
 /// Sets the number of replicas, and waits until every shard has them and no node keeps another.
 async fn resize(cluster: &Cluster, replicas: usize) -> anyhow::Result<()> {
-    let command = [
-        "admin",
-        "placement",
-        "--replicas",
-        &replicas.to_string(),
-        "--watch",
-    ];
-    let ended = cluster.cli().run(0, &command)?;
-    ensure!(ended["state"] == "OPERATION_STATE_DONE", "{ended}");
+    let ended = cluster.ok(&format!("admin placement --replicas {replicas} --watch"))?;
+    ended.has(json!({"state": "OPERATION_STATE_DONE"}))?;
     let is_reached = async |status: &GetStatusResponse| {
         let hosted: u32 = status.nodes.iter().map(|node| node.replicas).sum();
         status.health() == Health::Ok
@@ -42,47 +36,31 @@ async fn resize(cluster: &Cluster, replicas: usize) -> anyhow::Result<()> {
 #[test]
 fn five_replicas_survive_two_failures_and_become_three_again() {
     let options = ClusterOptions {
-        nodes: 5,
         zones: Some(3),
-        shards: 3,
         // New replicas need snapshots.
         log_keep_seconds: Some(0),
-        ..ClusterOptions::new(PROGRAM)
+        ..with_nodes(5, 3)
     };
     with_cluster(options, async |cluster| {
-        let cli = cluster.cli();
-        let workload = Workload::start(cluster, WorkloadOptions::with_slips(13))?;
-        workload.await_grants(SALES, SALES_TIME_MAX).await?;
-        let refused = cli.error(2, &["admin", "placement", "--leader-zones", "moon"])?;
-        ensure!(
-            refused.contains("the zones are zone-1, zone-2, zone-3"),
-            "{refused}"
-        );
-        let planned = cli.run(0, &["admin", "placement", "--replicas", "5", "--dry-run"])?;
-        ensure!(
-            planned["moves"].as_array().map(Vec::len) == Some(2 * 4),
-            "{planned}"
-        );
-        let goal = cli.run(0, &["admin", "placement"])?;
-        ensure!(goal["replicas"] == 3, "{goal}");
+        let sales = Sales::start(cluster, WorkloadOptions::with_slips(13)).await?;
+        let refused = cluster.refusal("admin placement --leader-zones moon")?;
+        refused.says("the zones are zone-1, zone-2, zone-3")?;
+        let planned = cluster.ok("admin placement --replicas 5 --dry-run")?;
+        ensure!(rows(&planned["moves"]).count() == 2 * 4, "{planned}");
+        cluster.ok("admin placement")?.has(json!({"replicas": 3}))?;
 
         resize(cluster, 5).await?;
-        cluster.node(1).kill();
-        cluster.node(3).kill();
+        kill_nodes(cluster, &[1, 3]);
         let is_led = async |status: &GetStatusResponse| {
             let mut leaders = status.shards.iter().map(|it| it.leader_node);
             status.shards_without_leader.is_empty() && leaders.all(|it| [2, 4, 5].contains(&it))
         };
         cluster.await_status("three nodes lead", is_led).await?;
-        workload.await_grants(SALES, SALES_TIME_MAX).await?;
-        cluster.node(1).start(&[])?;
-        cluster.node(3).start(&[])?;
+        sales.go_on().await?;
+        start_nodes(cluster, &[1, 3])?;
         cluster.await_whole().await?;
 
         resize(cluster, 3).await?;
-        workload.await_grants(SALES, SALES_TIME_MAX).await?;
-        let report = judge(cluster, &workload.finish().await?, true).await?;
-        println!("{report}");
-        Ok(())
+        sales.finish(cluster).await
     });
 }

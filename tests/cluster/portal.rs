@@ -11,27 +11,23 @@ use quorate_harness::{
 };
 use quorate_proto::{
     status::{ErrorReason, reason_of},
-    v1::{CitizenId, RegisterHolderRequest, RegistrationResponse, RegistrationResult},
+    v1::{RegisterHolderRequest, RegistrationResponse, RegistrationResult},
 };
-use serde_json::Value;
 
-use crate::PROGRAM;
+use crate::{
+    PROGRAM,
+    checks::{Text as _, soon},
+    commands::Commands as _,
+    station::rows,
+    wire::id,
+};
 
 type Mistake<'a> = &'a dyn Fn(&mut RegisterHolderRequest);
 
-fn admin(cluster: &Cluster, code: i32, line: &str) -> Result<Value> {
-    let words: Vec<_> = ["admin"].into_iter().chain(line.split(' ')).collect();
-    cluster.cli().run(code, &words)
-}
-
 /// The portal's registrations, replacements, other cards and refusals, of all days.
 fn counted(cluster: &Cluster) -> Result<[u64; 4]> {
-    let report = admin(cluster, 0, "report help-desk")?;
-    let days = report.as_array().context("no days")?;
-    let own = || {
-        days.iter()
-            .filter(|it| it["operator"] == "portal:registration")
-    };
+    let report = cluster.ok("admin report help-desk")?;
+    let own = || rows(&report).filter(|day| day["operator"] == "portal:registration");
     let sum = |field| own().filter_map(|it| it[field].as_u64()).sum();
     Ok(["new_rows", "cards", "lookups", "refused"].map(sum))
 }
@@ -43,7 +39,7 @@ async fn a_portal_adds_holders_and_neither_changes_nor_revives_one() -> Result<(
     let mut cluster = Cluster::start(options).await?;
     let portal = Portal::open(&mut cluster).await?;
     // These bind operators, and no portal.
-    admin(&cluster, 0, "help-desk guards --cards 0")?;
+    cluster.ok("admin help-desk guards --cards 0")?;
 
     ensure!(portal.card(1).await?.result() == NotRegistered);
     let first = portal.register(1, "car").await?;
@@ -60,17 +56,9 @@ async fn a_portal_adds_holders_and_neither_changes_nor_revives_one() -> Result<(
     ensure!(unissued.as_ref().and_then(reason_of) == Some(ErrorReason::InvalidField));
 
     let about = |holder| format!("{} --program pass --reason=test", plate(holder));
-    admin(
-        &cluster,
-        0,
-        &format!("register set {} --class other", about(1)),
-    )?;
-    admin(
-        &cluster,
-        0,
-        &format!("register set {} --class bus", about(2)),
-    )?;
-    admin(&cluster, 0, &format!("register hold {}", about(3)))?;
+    cluster.ok(&format!("admin register set {} --class other", about(1)))?;
+    cluster.ok(&format!("admin register set {} --class bus", about(2)))?;
+    cluster.ok(&format!("admin register hold {}", about(3)))?;
     for holder in 1..=3 {
         for answer in [
             portal.register(holder, "car").await?,
@@ -93,13 +81,7 @@ async fn a_portal_adds_holders_and_neither_changes_nor_revives_one() -> Result<(
             &|it| it.program = cluster::PROGRAM.to_owned(),
             "portal allow",
         ),
-        (
-            &|it| {
-                let (scheme, number) = ("CARD".to_owned(), card.clone());
-                it.citizen = Some(CitizenId { scheme, number });
-            },
-            "by their ID",
-        ),
+        (&|it| it.citizen = Some(id("CARD", &card)), "by their ID"),
     ];
     for (change, words) in wrong {
         let mut request = registration(4, "car");
@@ -111,16 +93,13 @@ async fn a_portal_adds_holders_and_neither_changes_nor_revives_one() -> Result<(
 
     a_closed_site_gets_no_new_holder(&cluster, &portal).await?;
 
-    admin(
-        &cluster,
-        2,
-        "portal allow registration --program pass --classes lorry",
-    )?;
-    admin(&cluster, 2, "portal withdraw regist --program pass")?;
-    admin(&cluster, 0, "portal withdraw registration --program pass")?;
+    let allow = "admin portal allow registration --program pass --classes lorry";
+    cluster.exits(2, allow)?;
+    cluster.exits(2, "admin portal withdraw regist --program pass")?;
+    cluster.ok("admin portal withdraw registration --program pass")?;
     let refused = portal.register(4, "car").await.err();
     ensure!(refused.as_ref().and_then(reason_of) == Some(ErrorReason::RoleRequired));
-    let audit = admin(&cluster, 0, "audit list")?.to_string();
+    let audit = cluster.ok("admin audit list")?.to_string();
     ensure!(audit.contains("registration in program pass: withdrawn"));
     Ok(())
 }
@@ -136,23 +115,12 @@ async fn a_closed_site_gets_no_new_holder(cluster: &Cluster, portal: &Portal) ->
         answer.map(|answer| answer.into_inner().result())
     };
     ensure!(register(5).await? == RegistrationResult::Done);
-    admin(cluster, 0, &format!("sites close {site}"))?;
+    cluster.ok(&format!("admin sites close {site}"))?;
     // The gateway learns of it a moment later.
-    let deadline = cluster.env.monotonic() + Duration::from_secs(30);
-    while !admin(cluster, 0, "sites list")?
-        .to_string()
-        .contains(r#""closed":true"#)
-    {
-        ensure!(
-            cluster.env.monotonic() < deadline,
-            "it is not listed as closed"
-        );
-        cluster.env.sleep(Duration::from_millis(100)).await;
-    }
-    let refused = register(6)
-        .await
-        .err()
-        .context("registered at a closed site")?;
+    let sites = || cluster.ok("admin sites list");
+    soon(|| sites()?.says(r#""closed":true"#).map(drop)).await?;
+    let refused = register(6).await.err();
+    let refused = refused.context("registered at a closed site")?;
     ensure!(refused.message().contains("closed"), "{refused}");
     ensure!(register(5).await? == RegistrationResult::Unchanged);
     Ok(())
@@ -175,11 +143,7 @@ async fn after_a_restore_a_repeated_replacement_keeps_its_card_and_a_new_one_blo
     give_card_keys(&mut successor).await?;
     archive.restore(&successor, None, 0)?;
     let portal = Portal::connect(&successor).await?;
-    let check = |code, card: &str| {
-        successor
-            .cli()
-            .run(code, &["check", card, "--program=pass"])
-    };
+    let check = |code, card: &str| successor.exits(code, &format!("check {card} --program=pass"));
     ensure!(text(portal.replace(1, 0).await?)? == repeated);
     check(0, &repeated)?;
     check(3, &lost)?;
@@ -213,5 +177,5 @@ async fn each_holder_has_one_valid_card_after_a_node_was_killed() -> Result<()> 
 
     portal.check(&given, &cluster.terminal(0)?).await?;
     ensure!(counted(&cluster)?[..2] == [HOLDERS, HOLDERS / 10]);
-    admin(&cluster, 0, "verify").map(drop)
+    cluster.ok("admin verify").map(drop)
 }

@@ -11,11 +11,14 @@ use quorate_harness::{
 };
 use serde_json::{Value, json};
 
-use crate::PROGRAM;
+use crate::{
+    PROGRAM,
+    checks::{Text as _, eventually},
+    commands::Commands as _,
+};
 
 /// Generous, because the machine may be busy. `make bench` measures the limit of two seconds.
 const SHOWN_TIME_MAX: Duration = Duration::from_secs(60);
-const LOOK_INTERVAL: Duration = Duration::from_millis(20);
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(20);
 
 /// The JSON that the first gateway answers to the public.
@@ -40,20 +43,12 @@ async fn await_shown(
     what: &str,
     holds: impl Fn(&Value, &Value) -> bool,
 ) -> anyhow::Result<()> {
-    let deadline = cluster.env.monotonic() + SHOWN_TIME_MAX;
-    loop {
-        let seen = shown(cluster).await;
-        if let Ok((old, new)) = &seen
-            && holds(old, new)
-        {
-            return Ok(());
-        }
-        ensure!(
-            cluster.env.monotonic() < deadline,
-            "not shown after {SHOWN_TIME_MAX:?}: {what}; last {seen:?}"
-        );
-        cluster.env.sleep(LOOK_INTERVAL).await;
-    }
+    eventually(&cluster.env, async || {
+        let (old, new) = shown(cluster).await?;
+        ensure!(holds(&old, &new), "not shown: {what}; last {old} {new}");
+        Ok(())
+    })
+    .await
 }
 
 /// Waits until both APIs show this level and stock. A batch of this program has 1,000 units, so only the bounds of levels appear.
@@ -71,7 +66,7 @@ async fn everything_a_site_does_is_shown(cluster: &mut Cluster) -> anyhow::Resul
     })
     .await?;
 
-    cli.run(0, &["stock", "receive", "101"])?;
+    cli.ok("stock receive 101")?;
     await_level(cluster, "plenty", 100).await?;
     let (old, _) = shown(cluster).await?;
     for time in ["stock_at", "created_at"] {
@@ -79,20 +74,20 @@ async fn everything_a_site_does_is_shown(cluster: &mut Cluster) -> anyhow::Resul
     }
 
     let buyer = citizens::number(1);
-    let sold = cli.run(0, &["sell", &buyer, "--qty", "2"])?;
+    let sold = cli.ok(&format!("sell {buyer} --qty 2"))?;
     await_level(cluster, "some", 30).await?;
     let sale = sold["request_id"].as_str().context("a request id")?;
-    cli.run(0, &["void", &buyer, "--sale", sale])?;
+    cli.ok(&format!("void {buyer} --sale {sale}"))?;
     await_level(cluster, "plenty", 100).await?;
 
-    cli.run(0, &["stock", "hold", "80"])?;
+    cli.ok("stock hold 80")?;
     await_level(cluster, "few", 2).await?;
-    cli.run(0, &["stock", "adjust", "-20", "--reason", "counted"])?;
+    cli.ok("stock adjust -20 --reason counted")?;
     await_level(cluster, "empty", 0).await?;
-    cli.run(0, &["stock", "stop"])?;
+    cli.ok("stock stop")?;
     await_level(cluster, "break", 0).await?;
-    cli.run(0, &["stock", "resume"])?;
-    cli.run(0, &["stock", "hold", "0"])?;
+    cli.ok("stock resume")?;
+    cli.ok("stock hold 0")?;
     await_level(cluster, "some", 30).await?;
 
     cli.run(0, &["stock", "notice", "번호표 08:30"])?;
@@ -103,17 +98,16 @@ async fn everything_a_site_does_is_shown(cluster: &mut Cluster) -> anyhow::Resul
 }
 
 async fn a_suspended_site_sells_nothing(cluster: &Cluster) -> anyhow::Result<()> {
-    let cli = cluster.cli();
-    cli.run(0, &["admin", "sites", "suspend", SITES[0]])?;
+    cluster.ok(&format!("admin sites suspend {}", SITES[0]))?;
     await_shown(cluster, "the suspension", |_, new| new["suspended"] == true).await?;
-    let refused = cli.error(2, &["sell", &citizens::number(2), "--qty", "1"])?;
-    ensure!(refused.contains("suspended"), "{refused}");
-    cli.run(0, &["admin", "sites", "resume", SITES[0]])?;
+    let refused = cluster.refusal(&format!("sell {} --qty 1", citizens::number(2)))?;
+    refused.says("suspended")?;
+    cluster.ok(&format!("admin sites resume {}", SITES[0]))?;
     await_shown(cluster, "no suspension", |_, new| new["suspended"] == false).await?;
-    cli.run(0, &["sell", &citizens::number(2), "--qty", "1"])?;
-    cli.run(0, &["stock", "receive", "1920"])?;
+    cluster.ok(&format!("sell {} --qty 1", citizens::number(2)))?;
+    cluster.ok("stock receive 1920")?;
     await_level(cluster, "plenty", 2000).await?;
-    cli.run(0, &["sell", &citizens::number(3), "--qty", "1"])?;
+    cluster.ok(&format!("sell {} --qty 1", citizens::number(3)))?;
     await_level(cluster, "plenty", 1000).await
 }
 
@@ -146,7 +140,7 @@ fn the_public_sees_the_changes_of_a_site() {
         everything_a_site_does_is_shown(cluster).await?;
         a_suspended_site_sells_nothing(cluster).await?;
         a_restarted_gateway_knows_it_all(cluster).await?;
-        cluster.verify().await.map(|_| ())
+        cluster.verify().await.map(drop)
     });
 }
 
@@ -154,11 +148,10 @@ fn the_public_sees_the_changes_of_a_site() {
 #[test]
 fn changes_are_streamed_and_resumed() {
     with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
-        let cli = cluster.cli();
         await_shown(cluster, "the site", |_, new| new["code"] == SITES[0]).await?;
         let reader = cluster.public(1);
         let mut events = reader.events("/v1/deltas", None, ANSWER_TIME_MAX).await?;
-        cli.run(0, &["stock", "receive", "2"])?;
+        cluster.ok("stock receive 2")?;
         let mut last_id = String::new();
         let next_level = async |events: &mut quorate_client::public::Events,
                                 last_id: &mut String|
@@ -179,7 +172,7 @@ fn changes_are_streamed_and_resumed() {
         };
         ensure!(next_level(&mut events, &mut last_id).await? == json!("few"));
         drop(events);
-        cli.run(0, &["stock", "adjust", "-1", "--reason", "damaged"])?;
+        cluster.ok("stock adjust -1 --reason damaged")?;
         await_level(cluster, "empty", 0).await?;
         let mut events = reader
             .events("/v1/deltas", Some(&last_id), ANSWER_TIME_MAX)

@@ -9,18 +9,18 @@ use std::{fs, ops::Range, time::Duration};
 use anyhow::{Context as _, Result, ensure};
 use jiff::{SignedDuration, Timestamp};
 use quorate_client::{AdminClient, NationalId, SaleRequest, new_request_id};
-use quorate_harness::{
-    archive::Archiver,
-    cli::Cli,
-    cluster::{Cluster, ClusterOptions},
-    pepper, with_cluster,
-};
+use quorate_harness::{archive::Archiver, cli::Cli, cluster::Cluster, pepper, with_cluster};
 use quorate_link::Env;
 use quorate_proto::admin::BlockCardsRequest;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
-use crate::{PROGRAM, verdicts::cluster::SetCluster};
+use crate::{
+    checks::{Fields as _, Text as _},
+    commands::Commands as _,
+    setup::with_shards as options,
+    verdicts::cluster::SetCluster,
+};
 
 const GRAIN: &str = r#"
 id: grain
@@ -55,17 +55,14 @@ fn id(holder: u32) -> String {
     (73_500_000 + holder).to_string()
 }
 
+fn book(holder: u32) -> NationalId {
+    NationalId::new("BOOK", id(holder))
+}
+
 /// A file in which these holders are large households of this size.
 fn file(holders: Range<u32>, members: u32) -> String {
     let rows = holders.map(|holder| format!("{},large,{members},,\n", id(holder)));
     format!("id,class,members,until,then\n{}", rows.collect::<String>())
-}
-
-fn options(shards: u32) -> ClusterOptions {
-    ClusterOptions {
-        shards,
-        ..ClusterOptions::new(PROGRAM)
-    }
 }
 
 impl Registrar {
@@ -89,11 +86,7 @@ impl Registrar {
     }
 
     fn run_with(&self, code: i32, line: &str) -> Result<Value> {
-        let words: Vec<_> = ["admin"]
-            .into_iter()
-            .chain(line.split_whitespace())
-            .collect();
-        self.cli.run(code, &words)
+        self.cli.exits(code, &format!("admin {line}"))
     }
 
     fn run(&self, line: &str) -> Result<Value> {
@@ -102,38 +95,45 @@ impl Registrar {
 
     fn import_with(&self, code: i32, content: &str, flags: &str) -> Result<Value> {
         let file = self.save("register.csv", content)?;
-        self.run_with(
-            code,
-            &format!("register import {file} --program grain {flags}"),
-        )
+        let import = format!("register import {file} --program grain {flags}");
+        self.run_with(code, &import)
+    }
+
+    /// The report of an import that must succeed.
+    fn imported(&self, content: &str, flags: &str) -> Result<Value> {
+        self.import_with(0, content, flags)
+    }
+
+    /// Checks that an import stops with these words.
+    fn stops(&self, content: &str, flags: &str, because: &str) -> Result<()> {
+        self.stopped(content, flags)?.says(because).map(drop)
     }
 
     /// The message of an import that must stop.
     fn stopped(&self, content: &str, flags: &str) -> Result<String> {
         let file = self.save("register.csv", content)?;
-        let import = ["admin", "register", "import", &file, "--program", "grain"];
-        let words: Vec<_> = import.into_iter().chain(flags.split_whitespace()).collect();
-        self.cli.error(2, &words)
+        let import = format!("admin register import {file} --program grain {flags}");
+        self.cli.refusal(&import)
     }
 
     /// The rows that were added, replaced, unchanged and outdated.
     fn import(&self, content: &str, dated: &str) -> Result<[u64; 4]> {
-        Ok(changes(&self.import_with(
-            0,
-            content,
-            &format!("--dated {dated}"),
-        )?))
+        let report = self.imported(content, &format!("--dated {dated}"))?;
+        Ok(changes(&report))
+    }
+
+    /// Runs a command of `admin register` about one holder.
+    fn about(&self, holder: u32, command: &str, flags: &str) -> Result<Value> {
+        let id = id(holder);
+        self.run(&format!("register {command} {id} --program grain {flags}"))
     }
 
     fn set(&self, holder: u32, flags: &str) -> Result<Value> {
-        self.run(&format!(
-            "register set {} --program grain {flags}",
-            id(holder)
-        ))
+        self.about(holder, "set", flags)
     }
 
     fn show(&self, holder: u32) -> Result<Value> {
-        self.run(&format!("register show {} --program grain", id(holder)))
+        self.about(holder, "show", "")
     }
 
     /// Such as `large 4`.
@@ -150,12 +150,9 @@ impl Registrar {
         Ok(self.run("verify")?["totals"]["registers"][0].clone())
     }
 
-    fn refused_retirement(&self, flags: &[&str], because: &str) -> Result<()> {
-        let refusal = self
-            .cli
-            .error(2, &[&["admin", "pepper", "retire"], flags].concat())?;
-        ensure!(refusal.contains(because), "{refusal}");
-        Ok(())
+    fn refused_retirement(&self, flags: &str, because: &str) -> Result<()> {
+        let refusal = self.cli.refusal(&format!("admin pepper retire {flags}"))?;
+        refusal.says(because).map(drop)
     }
 }
 
@@ -166,11 +163,7 @@ fn changes(report: &Value) -> [u64; 4] {
 
 /// Whether the sale is granted.
 async fn sell(cluster: &Cluster, holder: u32, kilograms: u32) -> Result<bool> {
-    let sale = SaleRequest::new(
-        NationalId::new("BOOK", id(holder)),
-        "grain".parse()?,
-        kilograms,
-    );
+    let sale = SaleRequest::new(book(holder), "grain".parse()?, kilograms);
     let (terminal, request) = (cluster.terminal(0)?, new_request_id(&cluster.env));
     let answer = terminal.record(request, &sale, CALL_TIME_MAX).await?;
     Ok(answer.verdict.context("no verdict")?.is_granted())
@@ -178,7 +171,7 @@ async fn sell(cluster: &Cluster, holder: u32, kilograms: u32) -> Result<bool> {
 
 async fn block_cards(cluster: &Cluster, holder: u32) -> Result<()> {
     let request = BlockCardsRequest {
-        citizen: Some(NationalId::new("BOOK", id(holder)).to_message()),
+        citizen: Some(book(holder).to_message()),
         program: "grain".to_owned(),
         below_serial: 1,
         reason: "lost".to_owned(),
@@ -197,11 +190,9 @@ fn an_import_can_be_repeated_and_continued_and_keeps_what_is_later() {
     with_cluster(options(3), async |cluster| {
         let registrar = Registrar::open(cluster.cli())?;
         let (whole, all) = (file(0..HOLDERS, 4), u64::from(HOLDERS));
-        let tried = registrar.import_with(0, &whole, "--dry-run")?;
-        assert_eq!(
-            (tried["valid"].as_u64(), changes(&tried)),
-            (Some(all), [all, 0, 0, 0])
-        );
+        let tried = registrar.imported(&whole, "--dry-run")?;
+        assert_eq!(tried["valid"], all);
+        assert_eq!(changes(&tried), [all, 0, 0, 0]);
         assert!(!sell(cluster, 0, 1).await?);
 
         assert_eq!(registrar.import(&whole, LATER)?, [all, 0, 0, 0]);
@@ -218,17 +209,15 @@ fn an_import_can_be_repeated_and_continued_and_keeps_what_is_later() {
         block_cards(cluster, 2).await?;
         assert_eq!(registrar.import(&whole, LATER)?, [0, 0, all - 1, 1]);
         let older = format!("--dated {EARLIER} --keep-newer-rows");
-        assert_eq!(
-            changes(&registrar.import_with(0, &file(0..3, 9), &older)?),
-            [0, 0, 0, 3]
-        );
+        let done = registrar.imported(&file(0..3, 9), &older)?;
+        assert_eq!(changes(&done), [0, 0, 0, 3]);
         assert_eq!(registrar.import(&file(0..3, 5), LATER)?, [0, 2, 0, 1]);
         assert_eq!(registrar.row(1)?, "small 4");
         assert_eq!(registrar.show(2)?["row"]["card_serial"], 1);
         assert!(sell(cluster, 0, 5).await? && !sell(cluster, 0, 1).await?);
 
         let continued =
-            registrar.import_with(0, &file(3..7, 6), &format!("--from-line 4 --dated {LATER}"))?;
+            registrar.imported(&file(3..7, 6), &format!("--from-line 4 --dated {LATER}"))?;
         assert_eq!(changes(&continued), [0, 2, 0, 0]);
         assert_eq!(
             [registrar.row(4)?, registrar.row(5)?],
@@ -248,58 +237,39 @@ fn a_damaged_file_cuts_nobody_off_and_no_id_is_repeated() {
 
         // It ends within the number of members of holder 4.
         let end = whole.find(&id(5)).context("no such row")? - "2,,\n".len();
-        let cut = registrar.import_with(
-            2,
-            &whole[..end],
-            &format!("--dated {LATER} --skip-bad-rows --accept cut-off"),
-        )?;
-        assert_eq!(
-            (changes(&cut), &cut["left_out"][0]["line"]),
-            ([0, 0, 4, 0], &json!(6))
-        );
+        let flags = format!("--dated {LATER} --skip-bad-rows --accept cut-off");
+        let cut = registrar.import_with(2, &whole[..end], &flags)?;
+        assert_eq!(changes(&cut), [0, 0, 4, 0]);
+        assert_eq!(cut["left_out"][0]["line"], 6);
         assert_eq!([registrar.row(4)?, registrar.row(9)?], ["large 12"; 2]);
 
         let (a, b) = (id(20), id(21));
         let mangled =
             format!("id,class,members\n7.35E+07,small,1\n735001,small,1\n{a},{b},1\n{b},small,1\n");
         let refusal = registrar.stopped(&mangled, "")?;
-        assert!(
-            refusal.contains("3 rows are bad") && !refusal.contains("7350"),
-            "{refusal}"
-        );
+        assert!(!refusal.says("3 rows are bad")?.contains("7350"));
         assert_eq!(registrar.row(21)?, "none");
         let report =
             registrar.import_with(2, &mangled, "--skip-bad-rows --accept missing-columns")?;
-        assert_eq!(
-            (changes(&report), &report["left_out_count"]),
-            ([1, 0, 0, 0], &json!(3))
-        );
+        assert_eq!(changes(&report), [1, 0, 0, 0]);
+        assert_eq!(report["left_out_count"], 3);
         let said = report.to_string();
-        assert!(
-            said.contains("1.23E+11") && said.contains("leading zeros"),
-            "{said}"
-        );
+        said.says("1.23E+11")?.says("leading zeros")?;
         assert!(!said.contains("7350") && !said.contains("7.35"), "{said}");
 
         let path = registrar.save("whole.csv", &whole)?;
-        let import = ["admin", "register", "import", &path, "--program"];
         for (more, because) in [
-            (&["grain", "--dated", "2999-01-01"][..], "in the future"),
-            (&["grain", "--id-scheme", "KR-RRN"], "BOOK"),
-            (&["ration"], "has no register"),
+            ("grain --dated 2999-01-01", "in the future"),
+            ("grain --id-scheme KR-RRN", "BOOK"),
+            ("ration", "has no register"),
         ] {
-            let refusal = registrar.cli.error(2, &[&import, more].concat())?;
-            assert!(refusal.contains(because), "{refusal}");
+            let import = format!("admin register import {path} --program {more}");
+            registrar.cli.refusal(&import)?.says(because)?;
         }
 
         let mut written = registrar.run("audit list")?.to_string();
-        written.extend(
-            cluster
-                .nodes
-                .iter()
-                .chain(&cluster.gateways)
-                .map(|it| it.log()),
-        );
+        let servers = cluster.nodes.iter().chain(&cluster.gateways);
+        written.extend(servers.map(|server| server.log()));
         assert!((0..22).all(|holder| !written.contains(&id(holder))));
         assert_eq!(registrar.counted()?["rows"], 11);
         Ok(())
@@ -324,10 +294,8 @@ fn rows_and_blocks_survive_a_split_a_backup_and_a_restore_to_an_instant() {
         let instant = Timestamp::from_millisecond(cluster.env.unix_ms())?.to_string();
         cluster.env.sleep(Duration::from_millis(100)).await;
         let grown = format!("--dated {LATER} --allow-mass-change");
-        assert_eq!(
-            changes(&registrar.import_with(0, &file(0..500, 6), &grown)?),
-            [100, 400, 0, 0]
-        );
+        let done = registrar.imported(&file(0..500, 6), &grown)?;
+        assert_eq!(changes(&done), [100, 400, 0, 0]);
         archiver.await_current(cluster).await?;
         archiver.process.kill();
 
@@ -361,10 +329,10 @@ fn an_import_copies_rows_blocks_and_sales_to_a_new_pepper() {
         registrar.set(1, "--class small")?;
         block_cards(cluster, 199).await?;
         pepper::replace(cluster).await?;
-        registrar.refused_retirement(&[], "200 rows of the register of grain")?;
+        registrar.refused_retirement("", "200 rows of the register of grain")?;
 
         // The file is recognised, although its hash was keyed with the previous pepper.
-        let copy = registrar.import_with(0, &file(0..1, 4), "--dry-run")?;
+        let copy = registrar.imported(&file(0..1, 4), "--dry-run")?;
         assert_eq!(copy["dated"], EARLIER);
 
         // New holders do not make up for one who is missing.
@@ -373,13 +341,13 @@ fn an_import_copies_rows_blocks_and_sales_to_a_new_pepper() {
             registrar.import(&file(200..210, 4), EARLIER)?,
             [10, 0, 0, 0]
         );
-        registrar.refused_retirement(&["--abandon-rows", "1"], "1 of them with blocked cards")?;
+        registrar.refused_retirement("--abandon-rows 1", "1 of them with blocked cards")?;
         assert_eq!(registrar.import(&file(199..200, 5), LATER)?, [0, 1, 0, 0]);
         let counted = json!({
             "program": "grain", "rows": 210, "previous_rows": 200, "previous_blocks": 1, "copied_rows": 200, "copied_blocks": 1,
         });
         assert_eq!(registrar.counted()?, counted);
-        registrar.refused_retirement(&[], "in 98 days")?;
+        registrar.refused_retirement("", "in 98 days")?;
 
         assert!(!sell(cluster, 0, 6).await? && sell(cluster, 0, 5).await?);
         assert_eq!(registrar.row(1)?, "small 4");
@@ -402,14 +370,13 @@ async fn a_pepper_is_retired_after_the_longest_window_and_another_import() -> Re
             .context("no second pepper")?;
         registrar.run(&format!("pepper replace {new}"))?;
         pass_to(40);
-        registrar.refused_retirement(&["--abandon-rows", "50"], "in 58 days")?;
+        registrar.refused_retirement("--abandon-rows 50", "in 58 days")?;
         pass_to(98);
-        registrar.refused_retirement(&[], "50 rows of the register")?;
+        registrar.refused_retirement("", "50 rows of the register")?;
         ensure!(registrar.import(&file(0..50, 4), EARLIER)? == [0, 0, 50, 0]);
         ensure!(registrar.run("pepper retire")?["previous"] == "");
         ensure!(registrar.import(&file(0..50, 4), EARLIER)? == [0, 0, 50, 0]);
-        let counted = registrar.counted()?;
-        ensure!(counted["rows"] == 50, "{counted}");
+        registrar.counted()?.has(json!({"rows": 50}))?;
         Ok(())
     });
     cluster.stop().await;

@@ -15,23 +15,40 @@ use quorate_harness::{
     with_cluster,
 };
 use quorate_proto::admin::{GetStatusResponse, ProblemKind};
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::PROGRAM;
+use crate::{
+    checks::{Fields as _, Text as _, soon, verify_at_rest},
+    commands::{Commands as _, words},
+    setup::{kill_nodes, start_nodes, with_nodes},
+    station::rows,
+};
 
-const REPAIR: [&str; 3] = ["admin", "shard", "repair"];
+const REPAIR: &str = "admin shard repair";
+const CONFIRMED: &str = "admin shard repair --yes";
+const FROM_ARCHIVE: &str = "admin shard repair --yes --from";
 
 fn five_nodes() -> ClusterOptions {
     ClusterOptions {
-        nodes: 5,
-        shards: 4,
         limit: 10_000,
-        ..ClusterOptions::new(PROGRAM)
+        ..with_nodes(5, 4)
     }
 }
 
-fn repair<'a>(options: &[&'a str]) -> Vec<&'a str> {
-    [&REPAIR[..], options].concat()
+/// Waits until the plan with these options has just the lost shards and satisfies a condition, and returns its shards.
+async fn await_plan(
+    cluster: &Cluster,
+    options: &str,
+    lost: &[u32],
+    holds: impl Fn(&Value) -> bool,
+) -> anyhow::Result<Value> {
+    soon(|| {
+        let mut plan = cluster.ok(&format!("{REPAIR} --dry-run {options}"))?;
+        let shards = rows(&plan["shards"]).map(|shard| &shard["shard"]);
+        ensure!(shards.eq(lost) && holds(&plan), "{plan}");
+        Ok(plan["shards"].take())
+    })
+    .await
 }
 
 /// The shards that have at least `count` replicas on these nodes.
@@ -46,7 +63,7 @@ fn shards_on(status: &GetStatusResponse, nodes: &[u64], count: usize) -> Vec<u32
 /// Sells one unit, and returns how many remain.
 fn sell(cluster: &Cluster, buyer: u64) -> anyhow::Result<u64> {
     let id = citizens::number(buyer);
-    let sold = cluster.cli().run(0, &["sell", &id, "--qty", "1"])?;
+    let sold = cluster.ok(&format!("sell {id} --qty 1"))?;
     sold["verdict"]["remaining"]
         .as_u64()
         .with_context(|| format!("no verdict in {sold}"))
@@ -63,23 +80,10 @@ fn sell_everywhere(
 }
 
 /// Kills nodes once every replica has every sale, and returns the plan when it has all these shards.
-async fn lose(cluster: &mut Cluster, nodes: &[u64], lost: &[u32]) -> anyhow::Result<Vec<Value>> {
-    drained(cluster).await?;
-    cluster.verify().await?;
-    for node in nodes {
-        cluster.node(*node).kill();
-    }
-    let plan = || {
-        let plan = cluster.cli().run(0, &repair(&["--dry-run"]))?;
-        plan["shards"].as_array().cloned().context("no shards")
-    };
-    let is_noticed = async |_: &GetStatusResponse| {
-        plan().is_ok_and(|plan| plan.iter().map(|it| &it["shard"]).eq(lost))
-    };
-    cluster
-        .await_status("the plan has the lost shards", is_noticed)
-        .await?;
-    plan()
+async fn lose(cluster: &mut Cluster, nodes: &[u64], lost: &[u32]) -> anyhow::Result<Value> {
+    verify_at_rest(cluster).await?;
+    kill_nodes(cluster, nodes);
+    await_plan(cluster, "", lost, |_| true).await
 }
 
 #[test]
@@ -103,10 +107,8 @@ fn two_of_five_nodes_are_lost_and_return_after_the_repair() {
             plan[1]["source"] == "SOURCE_REPLICA" && plan[1]["last_entry_at"].is_string(),
             "{plan:?}"
         );
-        let unconfirmed = cli.error(2, &REPAIR)?;
-        ensure!(unconfirmed.contains("--yes"), "{unconfirmed}");
-        let refused = cli.error(2, &repair(&["--yes", "--shard", &healthy.to_string()]))?;
-        ensure!(refused.contains("has a majority"), "{refused}");
+        cli.refuses(REPAIR, "--yes")?;
+        cli.refuses(&format!("{CONFIRMED} --shard {healthy}"), "has a majority")?;
         let has_only_lost = async |status: &GetStatusResponse| status.shards_without_leader == lost;
         cluster
             .await_status("nothing has changed", has_only_lost)
@@ -115,7 +117,7 @@ fn two_of_five_nodes_are_lost_and_return_after_the_repair() {
         let is_repaired = AtomicBool::new(false);
         let (repaired, sold) = std::thread::scope(|scope| {
             let repairing = scope.spawn(|| {
-                let repaired = cli.run(0, &repair(&["--yes"]));
+                let repaired = cli.ok(CONFIRMED);
                 is_repaired.store(true, Ordering::Relaxed);
                 repaired
             });
@@ -131,26 +133,19 @@ fn two_of_five_nodes_are_lost_and_return_after_the_repair() {
             |left: &BTreeMap<u32, u64>| left.iter().map(|(it, left)| (*it, left - 1)).collect();
         remaining = one_less(&remaining);
         ensure!(sell_everywhere(cluster, &buyers)? == remaining);
-        ensure!(cli.run(0, &repair(&["--yes"]))?["shards"] == Value::Array(Vec::new()));
+        ensure!(cli.ok(CONFIRMED)?["shards"] == Value::Array(Vec::new()));
 
-        for node in gone {
-            cluster.node(node).start(&[])?;
-        }
+        start_nodes(cluster, &gone)?;
         ensure!(sell_everywhere(cluster, &buyers)? == one_less(&remaining));
         cluster.await_whole().await?;
         cluster.verify().await?;
-        let is_logged = async |_: &GetStatusResponse| {
-            let log = cli
-                .run(0, &["admin", "audit", "list"])
-                .map(|log| log.to_string());
-            log.is_ok_and(|log| {
-                log.contains("the system shard from view") && log.contains("shard 1 from node 3")
-            })
-        };
-        cluster
-            .await_status("the audit log has the repair", is_logged)
-            .await?;
-        cli.run(0, &["admin", "audit", "verify"])?;
+        soon(|| {
+            let log = cli.ok("admin audit list")?;
+            log.says("the system shard from view")?;
+            log.says("shard 1 from node 3").map(drop)
+        })
+        .await?;
+        cli.ok("admin audit verify")?;
         Ok(())
     });
 }
@@ -170,25 +165,19 @@ fn a_shard_without_a_replica_is_repaired_from_the_archive() {
 
         let plan = lose(cluster, &gone, &lost).await?;
         ensure!(plan[1]["source"] == "SOURCE_ARCHIVE", "{plan:?}");
-        let refused = cli.error(2, &repair(&["--yes"]))?;
-        ensure!(refused.contains("--from"), "{refused}");
-        let repaired = cli.run(0, &archive.arguments(&repair(&["--yes", "--from"])))?;
+        cli.refuses(CONFIRMED, "--from")?;
+        let repaired = cli.run(0, &archive.arguments(&words(FROM_ARCHIVE)))?;
         ensure!(
             repaired["shards"][1]["last_entry_at"].is_string(),
             "{repaired}"
         );
         for (shard, remaining) in sell_everywhere(cluster, &buyers)? {
-            let kept = if emptied.contains(&shard) {
-                &archived
-            } else {
-                &last
-            };
+            let is_emptied = emptied.contains(&shard);
+            let kept = if is_emptied { &archived } else { &last };
             ensure!(remaining == kept[&shard] - 1, "shard {shard}");
         }
 
-        for node in gone {
-            cluster.node(node).start(&[])?;
-        }
+        start_nodes(cluster, &gone)?;
         cluster.await_whole().await?;
         drained(cluster).await?;
         // The site has counted the sales after the backup, unless it was in the lost shard itself.
@@ -218,30 +207,16 @@ fn the_archived_log_is_preferred_to_a_replica_that_is_behind() {
         cluster.node(2).kill();
         let remaining = sell_everywhere(cluster, &buyers)?;
         archiver.await_current(cluster).await?;
-        for node in gone {
-            cluster.node(node).kill();
-        }
+        kill_nodes(cluster, &gone);
         cluster.node(2).start(&[])?;
-        let is_noticed = async |_: &GetStatusResponse| {
-            let plan = cli
-                .run(0, &repair(&["--dry-run", "--without-archive"]))
-                .unwrap_or_default();
-            let shards = plan["shards"].as_array().cloned().unwrap_or_default();
-            shards.iter().map(|it| &it["shard"]).eq(&lost) && shards[1]["source_node"] == 2
-        };
-        cluster
-            .await_status("only node 2 has shard 1", is_noticed)
-            .await?;
+        let is_on_node_2 = |plan: &Value| plan["shards"][1]["source_node"] == 2;
+        await_plan(cluster, "--without-archive", &lost, is_on_node_2).await?;
 
-        let refused = cli.error(2, &repair(&["--yes"]))?;
-        ensure!(refused.contains("add --without-archive"), "{refused}");
-        ensure!(cli.output(&repair(&["--dry-run"]))?.status.code() == Some(2));
-        let from_archive = archiver.archive.arguments(&repair(&["--yes", "--from"]));
+        cli.refuses(CONFIRMED, "add --without-archive")?;
+        cli.exits(2, &format!("{REPAIR} --dry-run"))?;
+        let from_archive = archiver.archive.arguments(&words(FROM_ARCHIVE));
         let repaired = cli.run(0, &from_archive)?;
-        ensure!(
-            repaired["shards"][1]["source"] == "SOURCE_ARCHIVE",
-            "{repaired}"
-        );
+        repaired.has(json!({"shards/1/source": "SOURCE_ARCHIVE"}))?;
         for (shard, now) in sell_everywhere(cluster, &buyers)? {
             ensure!(
                 now == remaining[&shard] - 1,
@@ -255,7 +230,7 @@ fn the_archived_log_is_preferred_to_a_replica_that_is_behind() {
 
 #[test]
 fn sales_that_a_repair_has_lost_are_recorded_when_their_nodes_return() {
-    const MEND: [&str; 3] = ["admin", "shard", "mend"];
+    const MEND: &str = "admin shard mend";
     // Each gateway mends by itself, and the sale must count once.
     with_cluster(five_nodes().gateways(2), async |cluster| {
         let (cli, gone) = (cluster.cli(), [1, 3]);
@@ -266,55 +241,40 @@ fn sales_that_a_repair_has_lost_are_recorded_when_their_nodes_return() {
         let remaining = sell(cluster, buyer)?;
         // The entry that acknowledges the outbox row also saves that the sale is committed.
         drained(cluster).await?;
-        for node in gone {
-            cluster.node(node).kill();
-        }
+        kill_nodes(cluster, &gone);
         cluster.node(2).start(&[])?;
-        let is_noticed = async |_: &GetStatusResponse| {
-            let plan = cli.run(0, &repair(&["--dry-run"])).unwrap_or_default();
-            let shards = plan["shards"].as_array().cloned().unwrap_or_default();
+        let is_noticed = |plan: &Value| {
             let warning = plan["warnings"][0].as_str().unwrap_or_default();
-            shards.iter().map(|it| &it["shard"]).eq(&lost)
-                && shards[1]["source_node"] == 2
-                && warning.ends_with("only cut off: 1, 3")
+            plan["shards"][1]["source_node"] == 2 && warning.ends_with("only cut off: 1, 3")
         };
-        cluster
-            .await_status("only node 2 has shard 1", is_noticed)
-            .await?;
-        cli.run(0, &repair(&["--yes"]))?;
+        await_plan(cluster, "", &lost, is_noticed).await?;
+        cli.ok(CONFIRMED)?;
         ensure!(sell(cluster, buyer)? == remaining, "the sale is lost");
-        ensure!(cli.run(4, &MEND)?["unfinished"].as_array().map(Vec::len) == Some(2));
+        ensure!(rows(&cli.exits(4, MEND)?["unfinished"]).count() == 2);
 
-        for node in gone {
-            cluster.node(node).start(&[])?;
-        }
+        start_nodes(cluster, &gone)?;
         let keeps = |status: &GetStatusResponse| {
             let mut problems = status.problems.iter();
             problems.any(|it| it.kind() == ProblemKind::SalesKept)
         };
         let is_mended = async |status: &GetStatusResponse| {
-            let log = cli.run(0, &["admin", "audit", "list"]).unwrap_or_default();
+            let log = cli.ok("admin audit list").unwrap_or_default();
             let is_by_gateway = |entry: &Value| {
                 let operator = entry["operator"].as_str().unwrap_or_default();
                 entry["action"] == "mend-repair" && operator.starts_with("gateway ")
             };
             // The command comes last, so that it cannot be what has recorded the sale.
-            log.as_array()
-                .is_some_and(|log| log.iter().any(is_by_gateway))
+            rows(&log).any(is_by_gateway)
                 && !keeps(status)
-                && cli.run(0, &MEND).is_ok_and(|it| it["recorded"] == 0)
+                && cli.ok(MEND).is_ok_and(|it| it["recorded"] == 0)
         };
         cluster
             .await_status("a gateway has recorded the sale", is_mended)
             .await?;
         cluster.await_whole().await?;
-        ensure!(
-            cli.error(2, &[&MEND[..], &["--discard"]].concat())?
-                .contains("--yes")
-        );
+        cli.refuses(&format!("{MEND} --discard"), "--yes")?;
         ensure!(sell(cluster, buyer)? == remaining - 2);
-        drained(cluster).await?;
-        cluster.verify().await?;
+        verify_at_rest(cluster).await?;
         Ok(())
     });
 }

@@ -8,16 +8,13 @@ use std::{
 
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions},
-    judge::judge,
     with_cluster,
-    workload::{Workload, WorkloadOptions},
+    workload::WorkloadOptions,
 };
 use quorate_proto::admin::GetStatusResponse;
 
-use crate::PROGRAM;
+use crate::{checks::Text as _, sales::Sales, setup::with_shards};
 
-const SALES: u64 = 300;
-const SALES_TIME_MAX: Duration = Duration::from_secs(60);
 const REPLACED: u64 = 3;
 
 /// More entries than a log retains, so that an empty replica needs a snapshot.
@@ -26,15 +23,9 @@ const ENTRIES: u64 = 3_000;
 /// The replica ids of each shard, and which of them is on the replaced node.
 fn replicas(status: &GetStatusResponse) -> BTreeMap<u32, (BTreeSet<u64>, Option<u64>)> {
     let shards = status.shards.iter().map(|shard| {
-        let ids = shard
-            .replicas
-            .iter()
-            .map(|replica| replica.replica_id)
-            .collect();
-        let there = shard
-            .replicas
-            .iter()
-            .find(|replica| replica.node_id == REPLACED);
+        let replicas = || shard.replicas.iter();
+        let ids = replicas().map(|replica| replica.replica_id).collect();
+        let there = replicas().find(|replica| replica.node_id == REPLACED);
         (shard.shard, (ids, there.map(|replica| replica.replica_id)))
     });
     shards.collect()
@@ -63,9 +54,8 @@ async fn logs_are_purged(cluster: &Cluster) -> anyhow::Result<()> {
 #[test]
 fn a_wiped_node_is_replaced_under_new_replica_ids() {
     let options = ClusterOptions {
-        shards: 2,
         log_keep_seconds: Some(0),
-        ..ClusterOptions::new(PROGRAM)
+        ..with_shards(2)
     };
     with_cluster(options.logging_flushes(), async |cluster| {
         let busy = WorkloadOptions {
@@ -73,12 +63,12 @@ fn a_wiped_node_is_replaced_under_new_replica_ids() {
             interval: Duration::from_millis(2),
             ..WorkloadOptions::new(6)
         };
-        let workload = Workload::start(cluster, busy)?;
+        let sales = Sales::start(cluster, busy).await?;
         logs_are_purged(cluster).await?;
         let before = replicas(&cluster.await_whole().await?);
         cluster.node(REPLACED).kill();
         cluster.wipe(REPLACED)?;
-        workload.await_grants(SALES, SALES_TIME_MAX).await?;
+        sales.go_on().await?;
         // The option founds no cluster, because there is one already.
         cluster.node(REPLACED).start(&["--bootstrap"])?;
         cluster
@@ -98,14 +88,8 @@ fn a_wiped_node_is_replaced_under_new_replica_ids() {
                 "shard {shard}: a replica id was used again: {old_ids:?} became {ids:?}"
             );
         }
-        workload.await_grants(SALES, SALES_TIME_MAX).await?;
-        let report = judge(cluster, &workload.finish().await?, true).await?;
-        println!("{report}");
-        let log = cluster.node(REPLACED).log();
-        anyhow::ensure!(
-            log.contains("installing a snapshot"),
-            "it did not catch up by snapshot"
-        );
+        sales.finish(cluster).await?;
+        cluster.node(REPLACED).log().says("installing a snapshot")?;
         Ok(())
     });
 }

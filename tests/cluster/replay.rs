@@ -3,15 +3,10 @@
 use std::{fs, path::Path};
 
 use anyhow::{Context as _, ensure};
-use quorate_harness::{
-    cli::Cli,
-    cluster::{self, ClusterOptions},
-    with_cluster,
-};
-use quorate_link::Env;
+use quorate_harness::{cli::Cli, cluster::ClusterOptions, with_cluster};
 use serde_json::Value;
 
-use crate::PROGRAM;
+use crate::{PROGRAM, checks::Text as _, setup::take_turn};
 
 const RECORD: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/deploy/replay/two-sites.csv");
 /// Invented. On its second day, the first site stops selling and starts again.
@@ -30,10 +25,7 @@ const DIFFERENCE: i32 = 6;
 /// Replays on a cluster that the command starts. Both public APIs must show this many levels, and no others. How soon they
 /// do is measured by `make bench`.
 fn play(arguments: &[&str], levels_expected: usize) -> anyhow::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-    let _turn = runtime.block_on(cluster::take_turn(&Env::system()))?;
+    let _turn = take_turn()?;
     // It writes a context of its own.
     let cli = Cli::new(Path::new(PROGRAM), Path::new("no-context.toml"));
     let output = cli.output(&[&["replay", SPEED], arguments].concat())?;
@@ -75,7 +67,7 @@ fn a_cluster_in_real_time_is_refused() {
     with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
         let cli = cluster.cli();
         let said = cli.error(2, &["replay", RECORD, "--running"])?;
-        ensure!(said.contains("runs in real time"), "{said}");
+        said.says("runs in real time")?;
         Ok(())
     });
 }

@@ -5,10 +5,15 @@ use std::{fs, io::Cursor, path::Path, process::Output};
 use anyhow::{Context as _, Result, ensure};
 use calamine::{Data, Reader as _, Xlsx};
 use jiff::{SignedDuration, civil::DateTime};
-use quorate_harness::{cli::Cli, cluster::Cluster, shelves::drained, with_cluster};
-use serde_json::Value;
+use quorate_harness::{cli::Cli, cluster::Cluster, shelves::drained};
+use serde_json::{Value, json};
 
-use crate::{PROGRAM, station::Station};
+use crate::{
+    PROGRAM,
+    checks::Fields as _,
+    commands::{Commands as _, path_in, words},
+    station::with_station,
+};
 
 /// A program that began in January, without its `erase_after_days` and its end.
 const RICE: &str = "\
@@ -22,9 +27,8 @@ rules:
 
 /// Runs a command in the context of the [`Station`], without `-o json`.
 fn attempt(cluster: &Cluster, line: &str) -> Result<Output> {
-    let cli = Cli::new(Path::new(PROGRAM), &cluster.path("station.toml"));
-    let words: Vec<_> = line.split(' ').collect();
-    Ok(cli.plain_command(&words).output()?)
+    let cli = Cli::new(Path::new(PROGRAM), &cluster.path("fuel.toml"));
+    Ok(cli.plain_command(&words(line)).output()?)
 }
 
 /// The same for a command that must succeed.
@@ -63,19 +67,19 @@ fn is_same(column: &str, cell: &Data, field: &str) -> bool {
 
 #[test]
 fn every_workbook_has_the_values_of_its_csv_with_their_types() {
-    with_cluster(Station::options(), async |cluster| {
-        let station = Station::open(cluster).await?;
+    with_station(async |cluster, station| {
         let sites = "code,name,addr,type,latitude,longitude\n0102,'=1+1,Calle 1,01,-12.074512345678,-77.5\n";
-        station.with_file(0, "admin sites import", "sites.csv", sites)?;
+        station.import_sites(sites)?;
         let upload = station.list(&[(1, "CAR0001,petrol,47.285")])?;
-        let uploaded = run(cluster, &format!("{upload} --format xlsx"))?;
-        let outcomes = sheet(&uploaded.stdout, "table")?;
+        let workbook =
+            |line: &str| anyhow::Ok(run(cluster, &format!("{line} --format xlsx"))?.stdout);
+        let outcomes = sheet(&workbook(&upload)?, "table")?;
         ensure!(
             outcomes[1][0] == 2.0 && outcomes[1][2] == "OVER_QUOTA_RECORDED",
             "{outcomes:?}"
         );
-        station.run(0, "sell CAR0002 --qty 12.5 --or-less")?;
-        station.run(0, "admin register show CAR0002")?;
+        station.ok("sell CAR0002 --qty 12.5 --or-less")?;
+        station.ok("admin register show CAR0002")?;
         drained(cluster).await?;
 
         for line in [
@@ -96,10 +100,7 @@ fn every_workbook_has_the_values_of_its_csv_with_their_types() {
                 .has_headers(false)
                 .from_reader(&*csv);
             let records = csv.records().collect::<Result<Vec<_>, _>>()?;
-            let rows = sheet(
-                &run(cluster, &format!("{line} --format xlsx"))?.stdout,
-                "table",
-            )?;
+            let rows = sheet(&workbook(line)?, "table")?;
             // Reading the audit log adds to it.
             let has_all = rows.len() == records.len() || line.contains("audit");
             ensure!(records.len() > 1 && has_all, "{line}: {rows:?}");
@@ -114,25 +115,13 @@ fn every_workbook_has_the_values_of_its_csv_with_their_types() {
             }
         }
 
-        let path = |name| cluster.path(name).display().to_string();
+        let path = |name| path_in(cluster, name);
         let (sites, tills, codes) = (path("sites.xlsx"), path("tills.xlsx"), path("codes.xlsx"));
-        fs::write(
-            &sites,
-            run(cluster, "admin sites list --format xlsx")?.stdout,
-        )?;
-        let imported = station.run(0, &format!("admin sites import {sites}"))?;
-        ensure!(
-            imported["added"] == 0 && imported["replaced"] == 0,
-            "{imported}"
-        );
-        fs::write(
-            &tills,
-            run(cluster, "admin report tills --without-till --format xlsx")?.stdout,
-        )?;
-        station.run(
-            0,
-            &format!("admin device codes --from {tills} --csv {codes}"),
-        )?;
+        fs::write(&sites, workbook("admin sites list")?)?;
+        let imported = station.ok(&format!("admin sites import {sites}"))?;
+        imported.has(json!({"added": 0, "replaced": 0}))?;
+        fs::write(&tills, workbook("admin report tills --without-till")?)?;
+        station.ok(&format!("admin device codes --from {tills} --csv {codes}"))?;
         let codes = sheet(&fs::read(codes)?, "table")?;
         let row = codes.iter().find(|it| it[0] == "0102").context("no code")?;
         ensure!(
@@ -157,8 +146,7 @@ fn complete_from(cluster: &Cluster, report: &str) -> Result<Option<String>> {
 
 #[test]
 fn a_report_fails_over_erased_days_and_otherwise_begins_after_them() {
-    with_cluster(Station::options(), async |cluster| {
-        let station = Station::open(cluster).await?;
+    with_station(async |cluster, station| {
         // Today is 2026-03-04. The program `fuel` keeps sales for 730 days, and the cluster's first program for 70.
         for (report, expected) in [
             ("irregular --program fuel", None),
@@ -195,9 +183,9 @@ fn a_report_fails_over_erased_days_and_otherwise_begins_after_them() {
             text == "no paper sale would have been denied online from 2024-03-05 on\n",
             "{text}"
         );
-        station.run(0, &station.list(&[(1, "CAR0001,petrol,25")])?)?;
-        ensure!(station.run(0, report)?[0]["complete_from"] == "2024-03-05");
-        let recent = station.run(0, &format!("{report} --from 2026-03-01"))?;
+        station.ok(&station.list(&[(1, "CAR0001,petrol,25")])?)?;
+        ensure!(station.ok(report)?[0]["complete_from"] == "2024-03-05");
+        let recent = station.ok(&format!("{report} --from 2026-03-01"))?;
         ensure!(recent[0]["quantity"] == "25" && recent[0]["complete_from"] == Value::Null);
         Ok(())
     });
@@ -205,8 +193,7 @@ fn a_report_fails_over_erased_days_and_otherwise_begins_after_them() {
 
 #[test]
 fn the_first_complete_day_follows_the_life_of_a_program() {
-    with_cluster(Station::options(), async |cluster| {
-        let station = Station::open(cluster).await?;
+    with_station(async |cluster, station| {
         let apply = async |text: String| {
             station.with_file(0, "admin program apply --now", "rice.yaml", &text)?;
             cluster.await_whole().await.map(drop)
@@ -216,29 +203,24 @@ fn the_first_complete_day_follows_the_life_of_a_program() {
             ensure!(found.as_deref() == expected, "{report}: {found:?}");
             Ok(())
         };
+        let since_the_start = "irregular --program rice --from 2026-01-01";
         apply(format!("erase_after_days: 42\n{RICE}")).await?;
-        ensure_day(
-            "irregular --program rice --from 2026-01-01",
-            Some("2026-01-22"),
-        )?;
+        ensure_day(since_the_start, Some("2026-01-22"))?;
         // It is too young to have lost any counts.
         ensure_day("daily --program rice --from 2020-01-01", None)?;
 
         // A longer period brings nothing back.
         let end = "  - {id: end, from: 2026-01-10T00:00, closed: true}\n";
         apply(format!("erase_after_days: 365\n{RICE}{end}")).await?;
-        ensure_day(
-            "irregular --program rice --from 2026-01-01",
-            Some("2026-01-22"),
-        )?;
+        ensure_day(since_the_start, Some("2026-01-22"))?;
 
         ensure_day("irregular --from 2026-02-01", None)?;
-        station.run(0, "admin program remove rice --yes")?;
+        station.ok("admin program remove rice --yes")?;
         cluster.await_whole().await?;
         ensure_day("irregular --from 2026-02-01", Some("2026-03-05"))?;
         // The removal of one program does not hide today's sales of another.
-        station.run(0, &station.list(&[(1, "CAR0001,petrol,25")])?)?;
-        ensure!(station.run(0, "admin report irregular")?[0]["quantity"] == "25");
+        station.ok(&station.list(&[(1, "CAR0001,petrol,25")])?)?;
+        ensure!(station.ok("admin report irregular")?[0]["quantity"] == "25");
         ensure_day("irregular --from 2026-02-01 --program fuel", None)
     });
 }

@@ -2,19 +2,18 @@
 
 use std::fs;
 
-use anyhow::{Context as _, ensure};
-use jiff::{Timestamp, tz::TimeZone};
+use anyhow::ensure;
 use quorate_harness::{
-    archive::Archive,
-    citizens,
-    cli::Cli,
-    cluster::{Cluster, ClusterOptions},
-    shelves::drained,
-    with_cluster,
+    archive::Archive, citizens, cli::Cli, cluster::Cluster, shelves::drained, with_cluster,
 };
 use serde_json::{Value, json};
 
-use crate::PROGRAM;
+use crate::{
+    checks::Fields as _,
+    commands::{Commands as _, saved},
+    setup::{with_shards, yesterday},
+    station::{request, rows},
+};
 
 /// People, by what happens to their sale of two units.
 const BACKED_UP: u64 = 1;
@@ -29,26 +28,20 @@ const JOURNALS: [&str; 2] = ["secrets/slips.journal", "secrets/slips.journal.lis
 /// Returns the request id.
 fn sell_on_paper(cli: &Cli, person: u64) -> anyhow::Result<String> {
     let id = citizens::number(person);
-    let sold = cli.run(0, &["terminal", "sell", &id, "--qty", "2", "--on-paper"])?;
-    cli.run(0, &["terminal", "hand-in"])?;
-    Ok(sold["request_id"].as_str().context("no id")?.to_owned())
+    let sold = cli.ok(&format!("terminal sell {id} --qty 2 --on-paper"))?;
+    cli.ok("terminal hand-in")?;
+    Ok(request(&sold)?.to_owned())
 }
 
 /// Uploads a list of yesterday, undoes its second line, and returns its path.
 fn upload_list(cluster: &Cluster) -> anyhow::Result<String> {
-    let now = Timestamp::from_millisecond(cluster.env.unix_ms())?;
-    let day = now
-        .to_zoned_datetime(TimeZone::get("Asia/Seoul")?)
-        .date()
-        .yesterday()?;
+    let day = yesterday(cluster)?;
     let [first, second] = [LISTED, LISTED_AND_UNDONE].map(citizens::number);
-    let path = cluster.path("list.csv").to_string_lossy().into_owned();
     let text = format!("date,time,id,quantity\n{day},09:00,{first},2\n{day},09:05,{second},2\n");
-    fs::write(&path, text)?;
-    let uploaded = cluster.cli().run(0, &["terminal", "upload", &path])?;
-    let sale = uploaded["slips"][1]["request_id"].as_str();
-    let void = ["void", &second, "--sale", sale.context("no id")?];
-    cluster.cli().run(0, &void)?;
+    let path = saved(cluster, "list.csv", &text)?;
+    let uploaded = cluster.ok(&format!("terminal upload {path}"))?;
+    let sale = request(&uploaded["slips"][1])?;
+    cluster.ok(&format!("void {second} --sale {sale}"))?;
     Ok(path)
 }
 
@@ -56,37 +49,31 @@ fn upload_list(cluster: &Cluster) -> anyhow::Result<String> {
 async fn adds_up(cluster: &Cluster) -> anyhow::Result<()> {
     let cli = cluster.cli();
     for person in BACKED_UP..=AFTERWARDS {
-        let history = cli.run(0, &["history", &citizens::number(person)])?;
+        let history = cli.ok(&format!("history {}", citizens::number(person)))?;
         let sales = history["purchases"].as_array().map_or(0, Vec::len);
         let is_sold = ![UNDONE, LISTED_AND_UNDONE].contains(&person);
         ensure!(sales == usize::from(is_sold), "person {person}: {history}");
     }
     drained(cluster).await?;
-    let stock = cli.run(0, &["stock", "show"])?;
-    ensure!(stock["products"][0]["sold"] == 8, "{stock}");
-    cluster.verify().await.map(|_| ())
+    cli.ok("stock show")?.has(json!({"products/0/sold": 8}))?;
+    cluster.verify().await.map(drop)
 }
 
 fn states(slips: &Value) -> Value {
-    let slips = slips.as_array().into_iter().flatten();
-    slips.map(|slip| slip["resend"].clone()).collect()
+    rows(slips).map(|slip| slip["resend"].clone()).collect()
 }
 
 #[test]
 fn slips_that_a_restore_has_lost_are_recorded_again_once() {
-    let options = ClusterOptions {
-        shards: 2,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_shards(2), async |cluster| {
         let (cli, archive) = (cluster.cli(), Archive::new(cluster)?);
-        cli.run(0, &["terminal", "hand-in"])?;
+        cli.ok("terminal hand-in")?;
         sell_on_paper(&cli, BACKED_UP)?;
         archive.create(cluster)?;
         sell_on_paper(&cli, LOST)?;
         cli.run(0, &["void", "--sale", &sell_on_paper(&cli, UNDONE)?])?;
         let list = upload_list(cluster)?;
-        let before = cli.run(0, &["terminal", "slips"])?;
+        let before = cli.ok("terminal slips")?;
 
         let successor = cluster.successor(3).await?;
         archive.restore(&successor, None, 0)?;
@@ -95,33 +82,30 @@ fn slips_that_a_restore_has_lost_are_recorded_again_once() {
         }
         let cli = successor.cli();
         let customer = citizens::number(AFTERWARDS);
-        let sold = cli.run(0, &["terminal", "sell", &customer, "--qty", "2"])?;
+        let sold = cli.ok(&format!("terminal sell {customer} --qty 2"))?;
         // A slow machine makes it a slip, and then the terminal has not connected yet.
         if sold["paper"] == true {
-            cli.run(0, &["terminal", "hand-in"])?;
+            cli.ok("terminal hand-in")?;
         }
-        let after = cli.run(0, &["terminal", "slips"])?;
+        let after = cli.ok("terminal slips")?;
         ensure!(after["history_id"] != before["history_id"], "{after}");
         let own = states(&after["slips"]);
         ensure!(
             own[0].is_null() && own[1] == "recovered" && own[2].is_null(),
             "{after}"
         );
-        ensure!(after["slips"][2]["undo"]["state"] == "undone", "{after}");
+        after.has(json!({"slips/2/undo/state": "undone"}))?;
         ensure!(
             states(&after["list_lines"]) == json!(["recovered"]),
             "{after}"
         );
-        ensure!(after["waiting"] == 0, "{after}");
+        after.has(json!({"waiting": 0}))?;
         adds_up(&successor).await?;
 
-        let again = cli.run(0, &["terminal", "hand-in", "--again"])?;
+        let again = cli.ok("terminal hand-in --again")?;
         let slips = after["slips"].as_array().map_or(0, Vec::len) + 2;
-        ensure!(
-            again["resent"] == json!({ "confirmed": slips, "slips": [] }),
-            "{again}"
-        );
-        cli.run(0, &["terminal", "upload", &list])?;
+        again.has(json!({"resent": { "confirmed": slips, "slips": [] }}))?;
+        cli.ok(&format!("terminal upload {list}"))?;
         adds_up(&successor).await
     });
 }

@@ -8,18 +8,21 @@ use futures_util::future::try_join_all;
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use quorate_client::{SaleRequest, new_request_id};
 use quorate_harness::{
-    checker::rules::{Rule, Rules, WindowKind},
     citizens,
     cluster::{Cluster, ClusterOptions, program_id},
-    history::{Call, answers},
+    history::program::{Period, Rule},
     judge::judge,
     recorder::Recorder,
     with_cluster,
 };
 use quorate_proto::{ids::ProgramId, time::instant};
-use serde_json::Value;
+use serde_json::json;
 
-use crate::PROGRAM;
+use crate::{
+    PROGRAM,
+    checks::{Fields as _, Text as _},
+    commands::{Commands as _, saved},
+};
 
 const KR_MASK: &str = concat!(
     env!("CARGO_MANIFEST_DIR"),
@@ -62,16 +65,10 @@ fn a_tuesday_buyer_is_refused_on_monday_with_the_next_date() {
             applied["shards_current"] == applied["shards_total"],
             "{applied}"
         );
-        let program = ["--program", "kr-mask-2020", "--qty", "2"];
-        let sell = |citizen: &str, code: i32| -> anyhow::Result<Value> {
-            cli.run(code, &[&["sell", citizen], &program[..]].concat())
-        };
+        let sell = |id, code| cli.exits(code, &format!("sell {id} --program kr-mask-2020 --qty 2"));
         let refused = sell(TUESDAYS_CHILD, 3)?;
         let verdict = &refused["verdict"];
-        ensure!(
-            verdict["reason"] == "DENIAL_REASON_NOT_YOUR_DAY",
-            "{refused}"
-        );
+        verdict.has(json!({"reason": "DENIAL_REASON_NOT_YOUR_DAY"}))?;
         let next = verdict["next_eligible_time"].as_str();
         let next = next.context("no next date")?;
         ensure!(next.starts_with("2020-03-09T15:00:00"), "{refused}");
@@ -84,12 +81,10 @@ fn a_tuesday_buyer_is_refused_on_monday_with_the_next_date() {
 }
 
 /// Both rules of the program below, for the checker.
-fn rules(second_from: Timestamp) -> Rules {
-    let week = |limit| Rule::new(limit, WindowKind::CalendarWeek);
-    Rules {
-        time_zone: Some("Asia/Seoul".to_owned()),
-        rules: vec![week(1), week(2).from_ms(second_from.as_millisecond())],
-    }
+fn rules(second_from: Timestamp) -> Vec<Rule> {
+    [(0, 1), (second_from.as_millisecond(), 2)]
+        .map(|(from_ms, limit)| Rule::single(from_ms, limit, Period::WEEK))
+        .into()
 }
 
 /// A program with one rule, or with a second one from an instant on.
@@ -118,24 +113,19 @@ fn every_sale_around_a_change_is_decided_by_the_rule_of_its_instant() {
         let clock = clock.split("\n\n").next().unwrap_or(clock);
         let context = fs::read_to_string(cluster.context())?;
         fs::write(cluster.context(), format!("{context}\n{clock}\n"))?;
-        let cli = cluster.cli();
-        let file = cluster.path("flow.yaml");
-        let path = file.to_string_lossy().into_owned();
-        fs::write(&file, yaml(None))?;
-        cli.run(0, &["admin", "program", "apply", &path])?;
+        let path = saved(cluster, "flow.yaml", &yaml(None))?;
+        cluster.ok(&format!("admin program apply {path}"))?;
 
         // Too soon to reach every shard: refused without any change.
         let soon = cluster_time(cluster).await? + SignedDuration::from_secs(10);
-        fs::write(&file, yaml(Some(soon)))?;
-        let said = cli.error(2, &["admin", "program", "apply", &path])?;
-        for part in ["at once", "--now"] {
-            ensure!(said.contains(part), "{said}");
-        }
+        fs::write(&path, yaml(Some(soon)))?;
+        let said = cluster.refusal(&format!("admin program apply {path}"))?;
+        said.says("at once")?.says("--now")?;
 
         let change = cluster_time(cluster).await? + SignedDuration::from_mins(10);
         let change = Timestamp::from_second(change.as_second())?;
-        fs::write(&file, yaml(Some(change)))?;
-        let applied = cli.run(0, &["admin", "program", "apply", &path])?;
+        fs::write(&path, yaml(Some(change)))?;
+        let applied = cluster.ok(&format!("admin program apply {path}"))?;
         ensure!(
             applied["shards_current"] == applied["shards_total"],
             "{applied}"
@@ -173,23 +163,19 @@ async fn sell_through(
     change: Timestamp,
 ) -> anyhow::Result<(u32, u32)> {
     let terminal = cluster.terminal(number)?;
-    let program = ProgramId::parse("flow")?;
     let until = change + SignedDuration::from_mins(2);
     let mut counts = (0, 0);
     for person in 0.. {
         let citizen = 1_000_000 * (number as u64 + 1) + person;
-        let sale = SaleRequest::new(citizens::national_id(citizen), program, 1);
+        let sale = recorder.scheme().holders.sale(citizen, 1);
         for _ in 0..2 {
             let request = new_request_id(&cluster.env);
             let start_us = recorder.now_us();
-            let recorded = terminal.record(request, &sale, CALL_TIME_MAX).await?;
-            let call = Call::Sell {
-                request,
-                quantity: 1,
-            };
-            let reply = answers::recorded(&Ok(recorded.clone()));
-            recorder.note(u32::try_from(number)?, start_us, citizen, call, reply);
-            let verdict = recorded.verdict.context("no verdict")?;
+            let recorded = terminal
+                .record_order(request, &sale.order, CALL_TIME_MAX)
+                .await;
+            recorder.push(sale.recorded(recorder.caller(&terminal, start_us), request, &recorded));
+            let verdict = recorded?.verdict.context("no verdict")?;
             let decided_at = instant(verdict.decided_at).context("no decision time")?;
             let (rule, limit) = if decided_at < change {
                 ("before", 1)
@@ -224,10 +210,8 @@ async fn sell_through(
 fn a_production_cluster_refuses_a_set_clock() {
     with_cluster(on_monday(), async |cluster| {
         let trial = fs::read_to_string(cluster.path("cluster.toml"))?;
-        fs::write(
-            cluster.path("cluster.toml"),
-            trial.replace("purpose = \"trial\"\n", ""),
-        )?;
+        let production = trial.replace("purpose = \"trial\"\n", "");
+        saved(cluster, "cluster.toml", &production)?;
         let node = &mut cluster.nodes[0];
         node.kill();
         node.clear_log()?;
@@ -236,10 +220,7 @@ fn a_production_cluster_refuses_a_set_clock() {
         let ended = cluster.nodes[0].ended(&env, CALL_TIME_MAX).await?;
         ensure!(!ended.success(), "it started");
         let said = cluster.nodes[0].log();
-        ensure!(
-            said.contains("remove [clock], or set purpose = \"trial\""),
-            "{said}"
-        );
+        said.says("remove [clock], or set purpose = \"trial\"")?;
         Ok(())
     });
 }

@@ -10,6 +10,7 @@ use serde_json::Value;
 
 use crate::{
     PROGRAM,
+    checks::Text as _,
     demo::{Demo, free_port_base},
 };
 
@@ -31,7 +32,7 @@ async fn a_terminal_is_opened_from_a_context_or_enrolled_with_a_code() -> anyhow
         .ok()
         .flatten()
         .context("no error outside a runtime")?;
-    ensure!(error.to_string().contains("tokio runtime"), "{error}");
+    error.says("tokio runtime")?;
 
     let first = Terminal::from_context(&context)?;
     let mistyped = first.sale("900101-1234567", 1, TIME_LIMIT).await?.into();
@@ -83,12 +84,8 @@ async fn enrol(path: &Path) -> anyhow::Result<Terminal> {
 
     let builder = Terminal::builder(&context.value.gateways, context.ca_pem()?);
     let key = DeviceKey::generate(&Env::system());
-    ensure!(
-        builder
-            .enroll("wrong", key.clone(), TIME_LIMIT)
-            .await
-            .is_err()
-    );
+    let wrong = builder.enroll("wrong", key.clone(), TIME_LIMIT).await;
+    ensure!(wrong.is_err());
     let identity = builder.enroll(code, key, TIME_LIMIT).await?;
     ensure!(identity.site == site);
     Ok(builder.build(identity)?)

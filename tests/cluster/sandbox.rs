@@ -18,7 +18,7 @@ use quorate_harness::{citizens, cli::Cli};
 use quorate_link::Env;
 use serde_json::Value;
 
-use crate::{PROGRAM, demo::free_port_base};
+use crate::{PROGRAM, commands::Commands as _, demo::free_port_base, station::rows};
 use terminal::Maker;
 
 /// Set in the process that is the terminal.
@@ -35,10 +35,7 @@ fn sandbox(directory: &Path) -> anyhow::Result<Command> {
 }
 
 fn report(output: &Output, code: i32) -> anyhow::Result<Value> {
-    let (out, err) = (
-        String::from_utf8_lossy(&output.stdout),
-        String::from_utf8_lossy(&output.stderr),
-    );
+    let [out, err] = [&output.stdout, &output.stderr].map(|text| String::from_utf8_lossy(text));
     ensure!(
         output.status.code() == Some(code),
         "{}: {out}{err}",
@@ -48,8 +45,7 @@ fn report(output: &Output, code: i32) -> anyhow::Result<Value> {
 }
 
 fn rules<'a>(report: &'a Value, result: &str) -> Vec<&'a str> {
-    let rules = report["rules"].as_array().into_iter().flatten();
-    let rules = rules.filter(|rule| rule["result"] == result);
+    let rules = rows(&report["rules"]).filter(|rule| rule["result"] == result);
     rules.filter_map(|rule| rule["rule"].as_str()).collect()
 }
 
@@ -131,13 +127,13 @@ fn a_person_is_told_whom_to_serve() -> anyhow::Result<()> {
     for line in BufReader::new(child.stderr.take().context("piped")?).lines() {
         match line?.split(' ').collect::<Vec<_>>()[..] {
             ["Start", ..] => {
-                till.run(0, &["sell", &stranger, "--qty=1"])?;
+                till.ok(&format!("sell {stranger} --qty=1"))?;
                 writeln!(keyboard)?;
             }
             ["Customer", id, ..] => {
                 let is_sold = till.output(&["sell", id, "--qty=1"])?.status.success();
                 if !is_sold {
-                    let bought = till.run(0, &["history", id])?;
+                    let bought = till.ok(&format!("history {id}"))?;
                     let elsewhere = &bought["purchases"][0];
                     ensure!(elsewhere["quantity"] == 1, "{bought:#}");
                     let region = elsewhere["region"].as_str().unwrap_or_default();

@@ -16,10 +16,17 @@ use quorate_proto::{
     ids::{NodeId, ShardId},
     operation::{OperationKind, ReplicaMove, ShardSplit},
 };
+use serde_json::json;
 
-use crate::PROGRAM;
+use crate::{
+    PROGRAM,
+    checks::{Fields as _, Text as _},
+    commands::{Commands as _, path_in, words},
+    sales::Sales,
+    setup::with_nodes,
+    station::rows,
+};
 
-const SALES: u64 = 300;
 const SALES_TIME_MAX: Duration = Duration::from_secs(60);
 
 /// The system shard and eight data shards with three replicas each.
@@ -46,73 +53,47 @@ async fn await_balance(cluster: &Cluster) -> anyhow::Result<()> {
         total == REPLICAS && spread && shares.iter().all(is_fair)
     };
     let what = "every node has its share of the replicas";
-    cluster.await_status(what, is_balanced).await.map(|_| ())
+    cluster.await_status(what, is_balanced).await.map(drop)
 }
 
 /// Runs `admin node add` or `replace`, which must end with this exit code. Returns the path of the token.
-fn write_token(
-    cluster: &Cluster,
-    code: i32,
-    command: &str,
-    node: u64,
-    more: &[&str],
-) -> anyhow::Result<String> {
-    let [file, key, token] = ["cluster.toml", "ca/ca.key", &format!("{node}.token")]
-        .map(|name| cluster.path(name).display().to_string());
-    let arguments = [
-        "admin",
-        "node",
-        command,
-        &node.to_string(),
-        "--cluster",
-        &file,
-        "--authority-key",
-        &key,
-        "--token",
-        &token,
-    ];
-    let output = cluster.cli().output(&[&arguments, more].concat())?;
+fn write_token(cluster: &Cluster, code: i32, node: u64, command: &str) -> anyhow::Result<String> {
+    let [file, key, token] =
+        ["cluster.toml", "ca/ca.key", &format!("{node}.token")].map(|name| path_in(cluster, name));
+    let files = format!("--cluster {file} --authority-key {key} --token {token}");
+    let line = format!("admin node {command} {node} {files}");
+    let output = cluster.cli().output(&words(&line))?;
     ensure!(output.status.code() == Some(code), "{output:?}");
     ensure!(fs::exists(&token)? == (code == 0));
     Ok(token)
 }
 
 /// Starts a node that has no other file than its token.
-fn start_new_machine(
-    cluster: &mut Cluster,
-    command: &str,
-    node: u64,
-    more: &[&str],
-) -> anyhow::Result<()> {
-    let token = write_token(cluster, 0, command, node, more)?;
-    fs::rename(
-        cluster.path(&format!("node-{node}")),
-        cluster.path(&format!("old-{node}")),
-    )?;
-    cluster.node(node).start(&["--join", &token])
+fn start_new_machine(cluster: &mut Cluster, node: u16, command: &str) -> anyhow::Result<()> {
+    let token = write_token(cluster, 0, node.into(), command)?;
+    let [new, old] = ["node", "old"].map(|name| cluster.path(&format!("{name}-{node}")));
+    fs::rename(new, old)?;
+    cluster.node(node.into()).start(&["--join", &token])
+}
+
+fn add_machine(cluster: &mut Cluster, node: u16) -> anyhow::Result<()> {
+    let address = cluster.node_address(node);
+    let command = format!("add --address {address} --zone zone-{node}");
+    start_new_machine(cluster, node, &command)
 }
 
 /// Node 4 must have joined with its token.
 fn refuses_wrong_files(cluster: &Cluster) -> anyhow::Result<()> {
-    let [file, token, config] = ["cluster.toml", "4.token", "node-1/node.toml"]
-        .map(|name| cluster.path(name).display().to_string());
+    let [file, token, config] =
+        ["cluster.toml", "4.token", "node-1/node.toml"].map(|name| path_in(cluster, name));
     let right = fs::read_to_string(&file)?;
     fs::write(&file, right.replace("shards = 8", "shards = 9"))?;
-    write_token(
-        cluster,
-        2,
-        "add",
-        7,
-        &["--address", "127.0.0.1:1", "--zone", "a"],
-    )?;
+    write_token(cluster, 2, 7, "add --address 127.0.0.1:1 --zone a")?;
     fs::write(&file, right)?;
     let started = cluster
         .cli()
         .output(&["node", "--join", &token, "--config", &config])?;
-    ensure!(
-        format!("{started:?}").contains("another certificate"),
-        "{started:?}"
-    );
+    format!("{started:?}").says("another certificate")?;
     Ok(())
 }
 
@@ -126,11 +107,10 @@ fn a_machine_is_replaced_although_it_has_come_back() {
     with_cluster(options, async |cluster| {
         let address = cluster.node_address(4);
         cluster.node(3).kill();
-        let token = write_token(cluster, 0, "replace", 3, &["--address", &address])?;
+        let token = write_token(cluster, 0, 3, &format!("replace --address {address}"))?;
         cluster.node(3).start(&[])?;
         cluster.await_whole().await?;
-        let lead = "admin shard transfer-leader --shard 1 --to 3 --watch";
-        cluster.cli().run(0, &lead.split(' ').collect::<Vec<_>>())?;
+        cluster.ok("admin shard transfer-leader --shard 1 --to 3 --watch")?;
 
         // The fourth machine becomes node 3.
         fs::remove_dir_all(cluster.path("node-4"))?;
@@ -154,65 +134,42 @@ fn a_cluster_grows_from_three_to_five_nodes_and_shrinks_again() {
     };
     with_cluster(options, async |cluster| {
         let cli = cluster.cli();
-        let workload = Workload::start(cluster, WorkloadOptions::with_slips(11))?;
-        workload.await_grants(SALES, SALES_TIME_MAX).await?;
-        let refused = cli.error(2, &["admin", "node", "drain", "1"])?;
-        ensure!(refused.contains("add a node first"), "{refused}");
+        let sales = Sales::start(cluster, WorkloadOptions::with_slips(11)).await?;
+        cli.refuses("admin node drain 1", "add a node first")?;
 
         for node in [4, 5] {
-            let address = cluster.node_address(node);
-            start_new_machine(
-                cluster,
-                "add",
-                node.into(),
-                &["--address", &address, "--zone", &format!("zone-{node}")],
-            )?;
-            workload.await_grants(SALES, SALES_TIME_MAX).await?;
+            add_machine(cluster, node)?;
+            sales.go_on().await?;
         }
         await_balance(cluster).await?;
-        write_token(
-            cluster,
-            2,
-            "add",
-            3,
-            &["--address", "127.0.0.1:1", "--zone", "a"],
-        )?;
-        write_token(
-            cluster,
-            2,
-            "add",
-            6,
-            &["--address", &cluster.node_address(3), "--zone", "a"],
-        )?;
-        write_token(cluster, 2, "replace", 3, &[])?;
+        write_token(cluster, 2, 3, "add --address 127.0.0.1:1 --zone a")?;
+        let taken = format!("add --address {} --zone a", cluster.node_address(3));
+        write_token(cluster, 2, 6, &taken)?;
+        write_token(cluster, 2, 3, "replace")?;
         refuses_wrong_files(cluster)?;
         cluster.await_operations().await?;
         cluster.node(3).kill();
-        start_new_machine(cluster, "replace", 3, &[])?;
+        start_new_machine(cluster, 3, "replace")?;
         cluster.await_whole().await?;
         cluster.node(3).kill();
-        let old = cluster.path("old-3/node.toml").display().to_string();
+        let old = path_in(cluster, "old-3/node.toml");
         let returned = cli.output(&["node", "--config", &old])?;
-        ensure!(
-            format!("{returned:?}").contains("or replaced"),
-            "{returned:?}"
-        );
+        format!("{returned:?}").says("or replaced")?;
         cluster.node(3).start(&[])?;
         cluster.await_whole().await?;
 
         // Two founders leave, among them the one that formed the system shard.
         for node in ["1", "2"] {
-            let planned = cli.run(0, &["admin", "node", "drain", node, "--dry-run"])?;
+            let planned = cli.ok(&format!("admin node drain {node} --dry-run"))?;
             ensure!(planned["operation"].is_null(), "{planned}");
             ensure!(!planned["moves"].is_null(), "{planned}");
-            let early = cli.error(2, &["admin", "node", "remove", node])?;
-            ensure!(early.contains("drain it first"), "{early}");
-            let drained = cli.run(0, &["admin", "node", "drain", node, "--watch"])?;
-            ensure!(drained["state"] == "OPERATION_STATE_DONE", "{drained}");
+            cli.refuses(&format!("admin node remove {node}"), "drain it first")?;
+            let drained = cli.ok(&format!("admin node drain {node} --watch"))?;
+            drained.has(json!({"state": "OPERATION_STATE_DONE"}))?;
             cluster.node(node.parse()?).kill();
-            workload.await_grants(SALES, SALES_TIME_MAX).await?;
-            let removed = cli.run(0, &["admin", "node", "remove", node, "--watch"])?;
-            ensure!(removed["state"] == "OPERATION_STATE_DONE", "{removed}");
+            sales.go_on().await?;
+            let removed = cli.ok(&format!("admin node remove {node} --watch"))?;
+            removed.has(json!({"state": "OPERATION_STATE_DONE"}))?;
         }
         await_balance(cluster).await?;
 
@@ -223,13 +180,7 @@ fn a_cluster_grows_from_three_to_five_nodes_and_shrinks_again() {
         ensure!(!ended.success(), "the removed node ended with {ended}");
         // A node joins while none of the founders runs.
         cluster.node(3).kill();
-        let address = cluster.node_address(6);
-        start_new_machine(
-            cluster,
-            "add",
-            6,
-            &["--address", &address, "--zone", "zone-6"],
-        )?;
+        add_machine(cluster, 6)?;
         cluster
             .await_status("node 6 has joined", async |status| status.nodes.len() == 4)
             .await?;
@@ -238,10 +189,7 @@ fn a_cluster_grows_from_three_to_five_nodes_and_shrinks_again() {
 
         cluster.node(4).kill();
         cluster.node(4).start(&["--join", "deleted.token"])?;
-        workload.await_grants(SALES, SALES_TIME_MAX).await?;
-        let report = judge(cluster, &workload.finish().await?, true).await?;
-        println!("{report}");
-        Ok(())
+        sales.finish(cluster).await
     });
 }
 
@@ -249,36 +197,27 @@ fn a_cluster_grows_from_three_to_five_nodes_and_shrinks_again() {
 fn shards_are_split_while_each_node_is_killed_and_a_backup_is_made() {
     with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
         let cli = cluster.cli();
-        let split =
-            |arguments: &[&str]| cli.run(0, &[&["admin", "shard", "split"], arguments].concat());
-        let workload = Workload::start(cluster, WorkloadOptions::with_slips(12))?;
-        workload.await_grants(SALES, SALES_TIME_MAX).await?;
-        split(&["--shard", "1", "--watch"])?;
-        let planned = split(&["--until", "12", "--dry-run"])?;
-        ensure!(
-            planned["splits"].as_array().map(Vec::len) == Some(3),
-            "{planned}"
-        );
+        let split = |options: &str| cli.ok(&format!("admin shard split {options}"));
+        let sales = Sales::start(cluster, WorkloadOptions::with_slips(12)).await?;
+        split("--shard 1 --watch")?;
+        let planned = split("--until 12 --dry-run")?;
+        ensure!(rows(&planned["splits"]).count() == 3, "{planned}");
 
         // Among the three are the leader of the system shard, and leaders and followers of the shards that are being split.
         for (node, shards) in [(1, "20"), (2, "32"), (3, "44")] {
-            split(&["--until", shards])?;
-            cluster.node(node).kill();
-            workload.await_grants(SALES, SALES_TIME_MAX).await?;
-            cluster.node(node).start(&[])?;
-            split(&["--until", shards, "--watch"])?;
+            split(&format!("--until {shards}"))?;
+            sales.go_on_without(cluster, node).await?;
+            split(&format!("--until {shards} --watch"))?;
             cluster.await_whole().await?;
         }
 
         let archive = Archive::new(cluster)?;
-        split(&["--until", "64"])?;
+        split("--until 64")?;
         archive.create(cluster)?;
         cli.run(0, &archive.arguments(&["admin", "backup", "verify"]))?;
-        split(&["--until", "64", "--watch"])?;
+        split("--until 64 --watch")?;
         ensure!(cluster.await_whole().await?.shards.len() == 1 + 64);
-        let report = judge(cluster, &workload.finish().await?, true).await?;
-        println!("{report}");
-        Ok(())
+        sales.finish(cluster).await
     });
 }
 
@@ -303,12 +242,7 @@ const STEPS: [(&str, &str); 6] = [
 
 #[test]
 fn operations_end_whichever_node_is_killed_at_any_step() {
-    let options = ClusterOptions {
-        nodes: 4,
-        shards: 2,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_nodes(4, 2), async |cluster| {
         let calls = WorkloadOptions {
             interval: Duration::from_millis(100),
             ..WorkloadOptions::with_slips(13)
@@ -339,16 +273,9 @@ async fn kill_at(
 ) -> anyhow::Result<()> {
     let status = cluster.await_whole().await?;
     let (system, shard) = (&status.shards[0], &status.shards[1]);
-    let hosts: Vec<u64> = shard
-        .replicas
-        .iter()
-        .map(|replica| replica.node_id)
-        .collect();
-    let followers: Vec<u64> = hosts
-        .iter()
-        .copied()
-        .filter(|node| *node != shard.leader_node)
-        .collect();
+    let hosts = Vec::from_iter(shard.replicas.iter().map(|replica| replica.node_id));
+    let mut followers = hosts.clone();
+    followers.retain(|node| *node != shard.leader_node);
     let free = (1..=4)
         .find(|node| !hosts.contains(node))
         .context("a shard has three replicas")?;
@@ -389,11 +316,8 @@ async fn kill_at(
     }
     cluster.node(killed).kill();
     cluster.node(killed).start(&[])?;
-    let last = cluster
-        .await_operations()
-        .await?
-        .pop()
-        .context("no operation")?;
+    let mut operations = cluster.await_operations().await?;
+    let last = operations.pop().context("no operation")?;
     ensure!(last.state() == OperationState::Done, "{last:?}");
     Ok(())
 }

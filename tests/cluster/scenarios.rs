@@ -1,6 +1,6 @@
 //! Every terminal of this project lives through the same scenarios; see `tests/clients/terminals/README.md`.
 
-use std::{env, process::Command};
+use std::{env, ffi::OsString, process::Command};
 
 use anyhow::ensure;
 use quorate_harness::need;
@@ -38,15 +38,14 @@ fn examine(
     play(&scenarios, &options)
 }
 
-/// All written scenarios in `make sweeps`, and otherwise a sample, because they take minutes in Python and in a browser.
+/// Plays all written scenarios in `make sweeps`, and otherwise a sample, because they take minutes in Python and in a browser.
 #[expect(clippy::disallowed_methods, reason = "the test runner sets it")]
-fn written_for_slow_terminals() -> Vec<Scenario> {
-    let step = if env::var_os("QUORATE_SWEEPS").is_some() {
-        1
-    } else {
-        4
-    };
-    scenario::written().into_iter().step_by(step).collect()
+fn examine_slow(command: Vec<OsString>, seeds: [u64; 2], parallel: usize) -> anyhow::Result<()> {
+    let is_sweep = env::var_os("QUORATE_SWEEPS").is_some();
+    let step = if is_sweep { 1 } else { 4 };
+    let scenarios = scenario::written().into_iter().step_by(step).collect();
+    let variables = Vec::new();
+    examine(Adapter { command, variables }, scenarios, seeds, parallel)
 }
 
 #[test]
@@ -59,12 +58,8 @@ fn the_rust_terminal_lives_through_the_scenarios() -> anyhow::Result<()> {
     let mut command = vec![env::current_exe()?.into()];
     command.extend(["--exact", name, "--nocapture"].map(Into::into));
     let variables = vec![(IS_ADAPTER.to_owned(), "1".into())];
-    examine(
-        Adapter { command, variables },
-        scenario::written(),
-        [12, 200],
-        8,
-    )
+    let adapter = Adapter { command, variables };
+    examine(adapter, scenario::written(), [12, 200], 8)
 }
 
 #[test]
@@ -78,24 +73,12 @@ fn the_python_package_lives_through_the_scenarios() -> anyhow::Result<()> {
     );
     let script = format!("{TESTS}/terminals/python_adapter.py");
     let command = vec![directory.path().join("bin/python").into(), script.into()];
-    let variables = Vec::new();
-    examine(
-        Adapter { command, variables },
-        written_for_slow_terminals(),
-        [6, 200],
-        6,
-    )
+    examine_slow(command, [6, 200], 6)
 }
 
 #[test]
 fn the_browser_till_lives_through_the_scenarios() -> anyhow::Result<()> {
     let script = format!("{TESTS}/terminals/till.mjs");
     let command = vec!["node".into(), script.into(), need("browser")?.into()];
-    let variables = Vec::new();
-    examine(
-        Adapter { command, variables },
-        written_for_slow_terminals(),
-        [3, 60],
-        3,
-    )
+    examine_slow(command, [3, 60], 3)
 }

@@ -3,7 +3,7 @@
 use std::{fs, time::Duration};
 
 use anyhow::{Context as _, ensure};
-use quorate_check::{AnyHistory, Report, extended::history::Outcome};
+use quorate_check::{Report, history::Outcome};
 use quorate_harness::{
     citizens,
     cli::Cli,
@@ -18,7 +18,12 @@ use quorate_policy::shipped;
 use quorate_workload::Holders;
 use serde_json::{Value, json};
 
-use crate::PROGRAM;
+use crate::{
+    PROGRAM,
+    checks::{Fields as _, Text as _},
+    commands::{Commands as _, saved},
+    setup::with_shards,
+};
 
 const GRANTS_TIME_MAX: Duration = Duration::from_secs(120);
 
@@ -39,9 +44,7 @@ fn every_program_sells_and_its_histories_pass() {
     with_cluster(ClusterOptions::new(PROGRAM), async |cluster| {
         let mut names = shipped::ALL.map(|(id, _)| id.to_owned()).to_vec();
         for (number, text) in UNUSUAL.iter().enumerate() {
-            let path = cluster.path(&format!("unusual-{number}.yaml"));
-            fs::write(&path, text)?;
-            names.push(path.display().to_string());
+            names.push(saved(cluster, &format!("unusual-{number}.yaml"), text)?);
         }
         for name in names {
             let scheme = Scheme::install(cluster, Some(&scheme::read(&name)?)).await?;
@@ -65,7 +68,7 @@ async fn mixed_calls(cluster: &Cluster, scheme: &Scheme) -> anyhow::Result<()> {
     let report = judge(cluster, &history, false).await?;
     println!("{}: {report}", scheme.program().id());
     ensure!(report.slips > 0, "{report}");
-    if let AnyHistory::Extended(history) = &history {
+    if !history.program.single_limit {
         let mut answers = history.records.iter().filter_map(|it| it.reply.answer());
         ensure!(
             answers.any(|it| it.decision.outcome == Outcome::Settled),
@@ -91,10 +94,8 @@ fn two_loads(cluster: &Cluster, scheme: &Scheme) -> anyhow::Result<()> {
         first["verify"]["agrees"] == true && checked.known_before == 0,
         "{first}"
     );
-    let (_, checked) = load(
-        cluster,
-        &format!("--program={program} --count=200 --citizens=60 --checks=0.2"),
-    )?;
+    let options = format!("--program={program} --count=200 --citizens=60 --checks=0.2");
+    let (_, checked) = load(cluster, &options)?;
     ensure!(
         checked.citizens == 60 && checked.known_before <= 40,
         "{checked}"
@@ -105,21 +106,13 @@ fn two_loads(cluster: &Cluster, scheme: &Scheme) -> anyhow::Result<()> {
 /// An invented ID is that of a holder whom an operator has registered.
 fn a_real_row_stays(cluster: &Cluster) -> anyhow::Result<()> {
     let holders = Holders::new(scheme::read("my-petrol")?, 1, cluster.env.unix_ms());
-    let file = cluster.path("register.csv");
-    fs::write(&file, format!("id,class\n{},other\n", holders.get(1007).id))?;
-    let import = [
-        "admin",
-        "register",
-        "import",
-        &file.to_string_lossy(),
-        "--program=my-petrol",
-        "--dated=2024-01-01",
-    ];
-    cluster.cli().run(0, &import)?;
-    let (played, checked) = load(
-        cluster,
-        "--program=my-petrol --first-citizen=1000 --count=20",
-    )?;
+    let register = format!("id,class\n{},other\n", holders.get(1007).id);
+    let file = saved(cluster, "register.csv", &register)?;
+    cluster.ok(&format!(
+        "admin register import {file} --program=my-petrol --dated=2024-01-01"
+    ))?;
+    let options = "--program=my-petrol --first-citizen=1000 --count=20";
+    let (played, checked) = load(cluster, options)?;
     ensure!(
         (checked.grants, checked.denials, checked.known_before) == (19, 1, 1),
         "{played}"
@@ -128,7 +121,6 @@ fn a_real_row_stays(cluster: &Cluster) -> anyhow::Result<()> {
 }
 
 fn invalid_requests_are_explained(cluster: &Cluster) -> anyhow::Result<()> {
-    let cli = cluster.cli();
     for (options, cause) in [
         (
             "--program=lk-fuel-2026 --qty=500",
@@ -136,44 +128,34 @@ fn invalid_requests_are_explained(cluster: &Cluster) -> anyhow::Result<()> {
         ),
         ("--program=nope", "lists the programs"),
     ] {
-        let line = format!("load --count=5 {options}");
-        let played = cli.run(2, &line.split(' ').collect::<Vec<_>>())?;
+        let played = cluster.exits(2, &format!("load --count=5 {options}"))?;
         let why = played["nothing_granted"].as_str().unwrap_or_default();
         ensure!(why.contains(cause), "{played}");
     }
     let id = citizens::number(1);
     for command in ["check", "sell", "terminal sell"] {
         let line = format!("{command} {id} --program=kr-mask-2020 --qty=11");
-        let error = cli.error(2, &line.split(' ').collect::<Vec<_>>())?;
-        ensure!(error.contains("one sale may have at most 10\""), "{error}");
+        cluster.refuses(&line, "one sale may have at most 10\"")?;
     }
-    let error = cli.error(2, &["load", "--program=kr-mask-2020", "--qty=0.5"])?;
-    ensure!(error.contains("--qty must be a whole number"), "{error}");
+    let error = cluster.refusal("load --program=kr-mask-2020 --qty=0.5")?;
+    error.says("--qty must be a whole number")?;
     Ok(())
 }
 
 async fn quantities_are_exact(cluster: &mut Cluster) -> anyhow::Result<()> {
-    let path = cluster.path("oil.yaml");
-    fs::write(&path, OIL)?;
-    Scheme::install(cluster, Some(&scheme::read(&path.to_string_lossy())?)).await?;
+    let path = saved(cluster, "oil.yaml", OIL)?;
+    Scheme::install(cluster, Some(&scheme::read(&path)?)).await?;
     for (first, quantity, sold, units, below) in [(0, "1", "2.5", 3, 5), (10, "0.25", "1.25", 2, 0)]
     {
         let options =
             format!("--program=oil --count=5 --first-citizen={first} --qty={quantity} --verify");
         let (played, _) = load(cluster, &options)?;
-        ensure!(
-            played["goods"] == json!([{"product": "oil", "quantity": sold, "unit": "L"}])
-                && played["sales"]["units"] == units
-                && played["below_qty"] == below
-                && played["verify"]["agrees"] == true
-                && played["history"].is_string(),
-            "{played}"
-        );
+        played.has(json!({"goods": [{"product": "oil", "quantity": sold, "unit": "L"}]}))?;
+        played.has(json!({"sales/units": units, "below_qty": below, "verify/agrees": true}))?;
+        ensure!(played["history"].is_string(), "{played}");
     }
-    let (played, _) = load(
-        cluster,
-        "--program=oil --count=5 --first-citizen=20 --qty=3",
-    )?;
+    let options = "--program=oil --count=5 --first-citizen=20 --qty=3";
+    let (played, _) = load(cluster, options)?;
     let why = played["nothing_granted"].as_str().unwrap_or_default();
     ensure!(why.ends_with("more than 0.5 left; lower --qty"), "{played}");
     Ok(())
@@ -182,44 +164,30 @@ async fn quantities_are_exact(cluster: &mut Cluster) -> anyhow::Result<()> {
 /// The context claims a trial, but only the cluster's own word counts.
 #[test]
 fn invented_sales_stay_out_of_production() {
-    let options = ClusterOptions {
-        shards: 1,
-        ..ClusterOptions::new(PROGRAM).production(1)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_shards(1).production(1), async |cluster| {
         let context = cluster.path("claims-a-trial.toml");
         let text = fs::read_to_string(cluster.context())?;
         fs::write(&context, text.replace("\"production\"", "\"trial\""))?;
         let cli = Cli::new(cluster.program(), &context);
         let state = || {
-            let totals = cli.run(0, &["admin", "verify"])?["totals"].take();
-            anyhow::Ok((totals, cli.run(0, &["admin", "sites", "list"])?))
+            let totals = cli.ok("admin verify")?["totals"].take();
+            anyhow::Ok((totals, cli.ok("admin sites list")?))
         };
         let before = state()?;
-        let said = cli.error(2, &["load", "--count=5"])?;
-        ensure!(said.contains("add --invent-sales"), "{said}");
+        cli.refuses("load --count=5", "add --invent-sales")?;
         let record = concat!(env!("CARGO_MANIFEST_DIR"), "/deploy/replay/two-sites.csv");
         let said = cli.error(2, &["replay", record, "--running"])?;
-        ensure!(said.contains("not report that it is a trial"), "{said}");
+        said.says("not report that it is a trial")?;
         ensure!(state()? == before);
-        let sold = cli.run(0, &["load", "--count=5", "--invent-sales"])?;
-        ensure!(sold["sales"]["granted"] == 5, "{sold}");
-        Ok(())
+        let sold = cli.ok("load --count=5 --invent-sales")?;
+        sold.has(json!({"sales/granted": 5}))
     });
 }
 
 /// Returns the reports of the load and of the checker.
 fn load(cluster: &Cluster, options: &str) -> anyhow::Result<(Value, Report)> {
     let history = cluster.path("load.jsonl");
-    let path = history.to_string_lossy();
-    let mut arguments = vec![
-        "load",
-        "--clients=8",
-        "--connections=1",
-        "--seed=1",
-        "--history",
-        &path,
-    ];
-    arguments.extend(options.split(' '));
-    Ok((cluster.cli().run(0, &arguments)?, judge_file(&history)?))
+    let fixed = "--clients=8 --connections=1 --seed=1 --history";
+    let played = cluster.ok(&format!("load {fixed} {} {options}", history.display()))?;
+    Ok((played, judge_file(&history)?))
 }

@@ -1,16 +1,22 @@
 //! A filling station under a program with a register, for tests that use the commands.
 
-use std::{fs, path::Path};
+use std::fs;
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use jiff::{Timestamp, civil::Date};
 use quorate_harness::{
     cli::Cli,
     cluster::{Cluster, ClusterOptions},
+    with_cluster,
 };
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use crate::PROGRAM;
+use crate::{
+    PROGRAM,
+    checks::Fields as _,
+    commands::{Commands, under_program, words},
+    setup::with_shards,
+};
 
 /// Holders without a row of the register have no ration.
 pub(crate) const FUEL: &str = "\
@@ -43,15 +49,25 @@ pub(crate) struct Station {
     today: Date,
 }
 
+/// Runs a test at a station in a cluster of its own.
+pub(crate) fn with_station(test: impl AsyncFnOnce(&mut Cluster, Station) -> anyhow::Result<()>) {
+    with_cluster(Station::options(), async |cluster| {
+        let station = Station::open(cluster).await?;
+        test(cluster, station).await
+    });
+}
+
+impl Commands for Station {
+    fn binary(&self) -> Cli {
+        self.cli.clone()
+    }
+}
+
 impl Station {
     /// A small cluster whose clock starts in the morning, so that no test meets midnight.
     pub(crate) fn options() -> ClusterOptions {
         let morning: Timestamp = "2026-03-04T10:00+09:00".parse().expect("it is a time");
-        let options = ClusterOptions {
-            shards: 2,
-            ..ClusterOptions::new(PROGRAM)
-        };
-        options.clock(morning, 1)
+        with_shards(2).clock(morning, 1)
     }
 
     /// Applies the program and imports the register, in a cluster with [`Self::options`].
@@ -61,30 +77,13 @@ impl Station {
 
     /// The same with another text of the program `fuel`.
     pub(crate) async fn open_with(cluster: &Cluster, program: &str) -> anyhow::Result<Self> {
-        let context = fs::read_to_string(cluster.context())?;
-        let lines = context.lines().filter(|it| !it.starts_with("program = "));
-        let lines: Vec<&str> = ["program = \"fuel\""].into_iter().chain(lines).collect();
-        let path = cluster.path("station.toml");
-        fs::write(&path, lines.join("\n"))?;
         let station = Self {
-            cli: Cli::new(Path::new(PROGRAM), &path),
+            cli: under_program(cluster, "fuel", program, "").await?,
             directory: cluster.path(""),
             today: Date::constant(2026, 3, 4),
         };
-        station.with_file(0, "admin program apply --now", "fuel.yaml", program)?;
-        cluster.await_whole().await?;
         station.import(0, REGISTER, 10)?;
         Ok(station)
-    }
-
-    /// Runs a command whose arguments have no spaces, and returns its JSON.
-    pub(crate) fn run(&self, code: i32, line: &str) -> anyhow::Result<Value> {
-        self.cli.run(code, &words(line))
-    }
-
-    /// The same for one that fails; returns its error.
-    pub(crate) fn error(&self, code: i32, line: &str) -> anyhow::Result<String> {
-        self.cli.error(code, &words(line))
     }
 
     /// What a command prints for people, whatever its exit code.
@@ -92,7 +91,7 @@ impl Station {
         let mut command = std::process::Command::new(PROGRAM);
         command
             .arg("--context")
-            .arg(self.directory.join("station.toml"));
+            .arg(self.directory.join("fuel.toml"));
         let output = command.args(words(line)).output()?;
         Ok(String::from_utf8(output.stdout)?)
     }
@@ -122,11 +121,12 @@ impl Station {
 
     /// Checks what is left of a holder's petrol.
     pub(crate) fn ensure_left(&self, holder: &str, litres: &str) -> anyhow::Result<()> {
-        let output = self.cli.output(&["check", holder, "--qty", "0.001"])?;
-        let verdict: Value = serde_json::from_slice(&output.stdout)?;
-        let is_right = verdict["lines"][0]["remaining"] == litres;
-        ensure!(is_right, "{holder} has not {litres} left: {verdict}");
-        Ok(())
+        ensure_left(&self.cli, holder, litres)
+    }
+
+    /// Imports a table of sites.
+    pub(crate) fn import_sites(&self, table: &str) -> anyhow::Result<Value> {
+        self.with_file(0, "admin sites import", "sites.csv", table)
     }
 
     /// Writes a file, and runs a command that ends with its path.
@@ -139,12 +139,19 @@ impl Station {
     ) -> anyhow::Result<Value> {
         let path = self.directory.join(name);
         fs::write(&path, text)?;
-        self.run(code, &format!("{line} {}", path.display()))
+        self.exits(code, &format!("{line} {}", path.display()))
     }
 
     fn day(&self, days_ago: i8) -> anyhow::Result<Date> {
         Ok(self.today.checked_sub(jiff::Span::new().days(days_ago))?)
     }
+}
+
+/// Checks what is left of a holder's first product.
+pub(crate) fn ensure_left(cli: &Cli, holder: &str, litres: &str) -> anyhow::Result<()> {
+    let output = cli.output(&["check", holder, "--qty", "0.001"])?;
+    let verdict: Value = serde_json::from_slice(&output.stdout)?;
+    verdict.has(json!({"lines/0/remaining": litres}))
 }
 
 /// The request id in an answer.
@@ -155,16 +162,4 @@ pub(crate) fn request(answer: &Value) -> anyhow::Result<&str> {
 /// The elements of an array; none of anything else.
 pub(crate) fn rows(value: &Value) -> impl Iterator<Item = &Value> {
     value.as_array().into_iter().flatten()
-}
-
-/// Checks the fields that `expected` has.
-pub(crate) fn ensure_fields(found: &Value, expected: &Value) -> anyhow::Result<()> {
-    for (name, value) in expected.as_object().context("no fields")? {
-        ensure!(found[name] == *value, "{name} is not {value}: {found}");
-    }
-    Ok(())
-}
-
-fn words(line: &str) -> Vec<&str> {
-    line.split(' ').collect()
 }

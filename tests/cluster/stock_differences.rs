@@ -2,13 +2,15 @@
 
 use anyhow::{Context as _, ensure};
 use quorate_core::keys::StateKind;
-use quorate_harness::{cluster::SITES, shelves::drained, with_cluster};
+use quorate_harness::{cluster::SITES, shelves::drained};
 use quorate_proto::stock::StockRecord;
 use serde_json::Value;
 
 use crate::{
+    checks::Text as _,
+    commands::Commands as _,
     disks,
-    station::{Station, rows},
+    station::{rows, with_station},
 };
 
 fn code(shown: &Value) -> anyhow::Result<&str> {
@@ -17,19 +19,18 @@ fn code(shown: &Value) -> anyhow::Result<&str> {
 
 #[test]
 fn only_what_was_shown_is_accepted_and_the_stock_stays() {
-    with_cluster(Station::options(), async |cluster| {
-        let station = Station::open(cluster).await?;
+    with_station(async |cluster, station| {
         for product in ["petrol", "diesel"] {
-            station.run(0, &format!("stock receive 1000 --product {product}"))?;
+            station.ok(&format!("stock receive 1000 --product {product}"))?;
         }
-        station.run(0, "sell VAN0001 --line petrol=5 --line diesel=1")?;
+        station.ok("sell VAN0001 --line petrol=5 --line diesel=1")?;
         // The site has counted 30 litres of each that no record has.
         disks::rewrite(cluster, StateKind::Stock, |stock: &mut StockRecord| {
             stock.sold += 30_000;
             true
         })
         .await?;
-        station.run(0, "stock count 960 --product petrol")?;
+        station.ok("stock count 960 --product petrol")?;
         let different = station.text("admin verify")?;
         let line = different.lines().find(|line| line.contains(" petrol "));
         let cells: Vec<_> = line.context("no difference")?.split_whitespace().collect();
@@ -38,38 +39,38 @@ fn only_what_was_shown_is_accepted_and_the_stock_stays() {
             "{different}"
         );
 
-        let elsewhere = station.run(0, &format!("admin stock accept --site {}", SITES[1]))?;
+        let elsewhere = station.ok(&format!("admin stock accept --site {}", SITES[1]))?;
         ensure!(elsewhere["code"].is_null(), "{elsewhere}");
         let mistyped = "admin stock accept --site 99 --confirm 00000000 --reason repair";
-        ensure!(station.error(2, mistyped)?.contains("have no differences"));
+        station.refuses(mistyped, "have no differences")?;
         let accept = format!("admin stock accept --site {}", SITES[0]);
-        let shown = station.run(0, &accept)?;
+        let shown = station.ok(&accept)?;
         ensure!(
             shown["accepted"] == false && rows(&shown["differences"]).count() == 2,
             "{shown}"
         );
-        station.error(2, &format!("{accept} --confirm {}", code(&shown)?))?;
-        let refusal = station.error(2, &format!("{accept} --confirm 00000000 --reason repair"))?;
-        ensure!(refusal.contains("not those that were shown"), "{refusal}");
-        station.run(6, "admin verify")?;
+        station.refusal(&format!("{accept} --confirm {}", code(&shown)?))?;
+        let refusal = station.refusal(&format!("{accept} --confirm 00000000 --reason repair"))?;
+        refusal.says("not those that were shown")?;
+        station.exits(6, "admin verify")?;
 
         // A sale in between is no difference, and changes no code.
-        station.run(0, "sell CAR0001 --qty 10")?;
+        station.ok("sell CAR0001 --qty 10")?;
         let confirm = format!(
             "admin stock accept --all --confirm {} --reason repair",
             code(&shown)?
         );
-        ensure!(station.run(0, &confirm)?["accepted"] == true);
-        ensure!(station.run(0, &confirm)?["code"].is_null());
+        ensure!(station.ok(&confirm)?["accepted"] == true);
+        ensure!(station.ok(&confirm)?["code"].is_null());
         drained(cluster).await?;
-        station.run(0, "admin verify")?;
-        let stock = station.run(0, "stock show")?;
+        station.ok("admin verify")?;
+        let stock = station.ok("stock show")?;
         let mut on_hand: Vec<_> = rows(&stock["products"])
             .filter_map(|it| it["decimal"]["on_hand"].as_str())
             .collect();
         on_hand.sort_unstable();
         ensure!(on_hand == ["950", "969"], "{stock}");
-        let log = station.run(0, "admin audit list")?;
+        let log = station.ok("admin audit list")?;
         let subject = format!(
             "petrol at site {}, sold +30000 and undone +0: repair",
             SITES[0]

@@ -3,28 +3,21 @@
 //! The nodes are frozen while the customers arrive, so that the gateway is overloaded however fast the machine is. `make
 //! storm-mutant` shows that this test fails without admission control.
 
-use std::{sync::Arc, time::Duration};
+use std::{sync::atomic::Ordering::Relaxed, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use futures_util::future::join;
 use quorate_harness::{
-    cluster::{Cluster, ClusterOptions},
+    cluster::ClusterOptions,
+    crowd::{Crowd, End, Manner, People, Seen, Tills},
     judge::judge,
     recorder::Recorder,
     with_cluster,
 };
-use quorate_link::Env;
 use quorate_proto::ids::SiteType;
-use quorate_storm::{
-    crowd::{Crowd, Manner, People},
-    seen::{CallEnd, Seen, VisitEnd},
-    tills::{Till, add_sites},
-};
 
 use crate::PROGRAM;
 
-const SITES: usize = 20;
-const TILLS: usize = 100;
 /// Customers a second: 2,800 in all. That is twice as many as the gateway admits while they wait, and too few for its fixed
 /// limits on open calls, which also reject.
 const POST_OFFICES: f64 = 28_000.0;
@@ -42,13 +35,17 @@ fn pharmacies_sell_while_post_offices_send_too_much() {
     #[expect(clippy::disallowed_methods, reason = "`make storm-mutant` sets it")]
     let program = std::env::var("QUORATE_STORM_PROGRAM").unwrap_or_else(|_| PROGRAM.to_owned());
     with_cluster(ClusterOptions::new(&program), async |cluster| {
-        let people = Arc::new(People::new(Recorder::new(cluster, PATIENCE), u64::MAX, 1));
-        let recorder = people.recorder();
+        let people = People::new(Recorder::new(cluster, PATIENCE), u64::MAX, 1);
         let crowd = async |name, site_type| {
-            let tills = tills(cluster, name, site_type).await?;
-            let env = cluster.env.clone();
-            let manner = Manner::Waits(PATIENCE);
-            anyhow::Ok(Crowd::new(name, tills, manner, people.clone(), env))
+            let tills = Tills {
+                name,
+                site_type,
+                sites: 20,
+                devices: 20,
+                terminals: 100,
+                connections: 12,
+            };
+            Crowd::open(cluster, tills, Manner::Waits(PATIENCE), &people).await
         };
         let pharmacies = crowd("pharmacies", SiteType::PHARMACY).await?;
         let post_offices = crowd("post-offices", SiteType::POST_OFFICE).await?;
@@ -61,14 +58,18 @@ fn pharmacies_sell_while_post_offices_send_too_much() {
             pharmacies.arrive(PHARMACIES, Duration::ZERO, TIME),
         )
         .await;
-        let mut at_post_offices = until_rejected(&post_offices, &cluster.env).await?;
+        let rejected = async {
+            while rejections(&post_offices.seen.lock()) == 0 {
+                cluster.env.sleep(POLL_INTERVAL).await;
+            }
+        };
+        let rejected = cluster.env.timeout(FROZEN_MAX, rejected).await;
+        rejected.context("no call was rejected, although none can be served")?;
         for node in &cluster.nodes {
             node.thaw()?;
         }
-        pharmacies.gone().await?;
-        post_offices.gone().await?;
-        at_post_offices.extend(post_offices.take());
-        let at_pharmacies = pharmacies.take();
+        let (at_pharmacies, at_post_offices) =
+            (pharmacies.gone().await?, post_offices.gone().await?);
 
         println!("{} calls were rejected", rejections(&at_post_offices));
         let rejected = rejections(&at_pharmacies);
@@ -80,40 +81,23 @@ fn pharmacies_sell_while_post_offices_send_too_much() {
         for seen in [at_pharmacies, at_post_offices] {
             ensure!(!seen.visits.is_empty(), "nobody came");
             for visit in seen.visits {
-                ensure!(visit.end == VisitEnd::Sold, "not served: {visit:?}");
+                ensure!(visit.end == End::Answered, "not served: {visit:?}");
             }
         }
 
+        let recorder = &people.recorder;
         recorder.list_everybody(&cluster.terminal(0)?).await?;
         let report = judge(cluster, &recorder.take(), true).await?;
         println!("{report}");
-        ensure!(report.grants as u64 == people.granted(), "{report}");
+        ensure!(
+            report.grants as u64 == people.granted.load(Relaxed),
+            "{report}"
+        );
         Ok(())
     });
 }
 
-/// Waits until a call of this crowd is rejected, and returns what it has seen so far.
-async fn until_rejected(crowd: &Crowd, env: &Env) -> anyhow::Result<Seen> {
-    let rejected = async {
-        let mut seen = Seen::default();
-        while rejections(&seen) == 0 {
-            env.sleep(POLL_INTERVAL).await;
-            seen.extend(crowd.take());
-        }
-        seen
-    };
-    let rejected = env.timeout(FROZEN_MAX, rejected).await;
-    rejected.context("no call was rejected, although none can be served")
-}
-
 fn rejections(seen: &Seen) -> usize {
     let calls = seen.calls.iter();
-    calls.filter(|call| call.end == CallEnd::Rejected).count()
-}
-
-async fn tills(cluster: &Cluster, name: &str, site_type: SiteType) -> anyhow::Result<Vec<Till>> {
-    let devices = add_sites(cluster, site_type, name, SITES, SITES).await?;
-    let connections = (0..12).map(|number| cluster.connection(number));
-    let connections: Vec<_> = connections.collect::<anyhow::Result<_>>()?;
-    Till::open(&devices, &connections, TILLS, &cluster.env).await
+    calls.filter(|call| call.end == End::Rejected).count()
 }

@@ -5,28 +5,25 @@ use std::{
     io::{self, PipeReader, Write as _},
     os::fd::OwnedFd,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
-    time::Duration,
+    process::{Command, Stdio},
 };
 
 use anyhow::{Context as _, ensure};
-use quorate_harness::{
-    citizens,
-    cluster::{Cluster, ClusterOptions},
-    with_cluster,
-};
+use quorate_harness::{citizens, cluster::Cluster, with_cluster};
 use rustix::{
     fs::{CWD, Mode, OFlags, fcntl_setfl, mkfifoat},
     process::{Pid, Signal, kill_process},
 };
 
-use crate::PROGRAM;
-
-const POLL_INTERVAL: Duration = Duration::from_millis(20);
-const WAIT_TIME_MAX: Duration = Duration::from_secs(60);
+use crate::{
+    PROGRAM,
+    checks::soon,
+    commands::Commands as _,
+    setup::{Running, with_shards},
+};
 
 /// A node or gateway with other streams than the harness gives it.
-struct Server(Child);
+struct Server(Running);
 
 impl Server {
     fn start(kind: &str, config: &Path, output: &OwnedFd) -> anyhow::Result<Self> {
@@ -38,36 +35,18 @@ impl Server {
             .stdout(output.try_clone()?)
             .stderr(output.try_clone()?)
             .spawn()?;
-        Ok(Self(child))
+        Ok(Self(Running(child)))
     }
 
     fn signal(&self, signal: Signal) -> anyhow::Result<()> {
-        Ok(kill_process(Pid::from_child(&self.0), signal)?)
+        Ok(kill_process(Pid::from_child(&self.0.0), signal)?)
     }
 
-    async fn ends_well(mut self, cluster: &Cluster) -> anyhow::Result<()> {
-        let status = wait_for(cluster, || self.0.try_wait().ok().flatten()).await;
-        let status = status.context("it does not end")?;
+    async fn ends_well(mut self) -> anyhow::Result<()> {
+        let status = soon(|| self.0.0.try_wait()?.context("it does not end")).await?;
         ensure!(status.success(), "it ended with {status}");
         Ok(())
     }
-}
-
-impl Drop for Server {
-    fn drop(&mut self) {
-        let _ended = self.0.kill().and_then(|()| self.0.wait());
-    }
-}
-
-async fn wait_for<T>(cluster: &Cluster, mut look: impl FnMut() -> Option<T>) -> Option<T> {
-    let give_up = cluster.env.monotonic() + WAIT_TIME_MAX;
-    while cluster.env.monotonic() < give_up {
-        if let Some(found) = look() {
-            return Some(found);
-        }
-        cluster.env.sleep(POLL_INTERVAL).await;
-    }
-    None
 }
 
 fn config(cluster: &Cluster, kind: &str) -> PathBuf {
@@ -83,16 +62,9 @@ fn stalled_pipe() -> io::Result<(PipeReader, OwnedFd)> {
     Ok((reader, writer.into()))
 }
 
-fn one_shard() -> ClusterOptions {
-    ClusterOptions {
-        shards: 1,
-        ..ClusterOptions::new(PROGRAM)
-    }
-}
-
 #[test]
 fn servers_sell_and_stop_although_their_output_is_closed_full_or_stalled() {
-    with_cluster(one_shard(), async |cluster| {
+    with_cluster(with_shards(1), async |cluster| {
         cluster.node(1).kill();
         cluster.gateways[0].kill();
         let closed = OwnedFd::from(io::pipe()?.1);
@@ -105,11 +77,11 @@ fn servers_sell_and_stop_although_their_output_is_closed_full_or_stalled() {
             // Each logs that it has read its certificates.
             node.signal(Signal::HUP)?;
             gateway.signal(Signal::HUP)?;
-            cluster.cli().run(0, &["sell", &citizens::number(buyer)])?;
+            cluster.ok(&format!("sell {}", citizens::number(buyer)))?;
             gateway.signal(Signal::TERM)?;
             node.signal(Signal::TERM)?;
-            gateway.ends_well(cluster).await?;
-            node.ends_well(cluster).await?;
+            gateway.ends_well().await?;
+            node.ends_well().await?;
         }
         Ok(())
     });
@@ -118,7 +90,7 @@ fn servers_sell_and_stop_although_their_output_is_closed_full_or_stalled() {
 /// The configuration is a named pipe, which holds the server at its first step.
 #[test]
 fn signals_during_the_start_do_not_kill_a_server() {
-    with_cluster(one_shard(), async |cluster| {
+    with_cluster(with_shards(1), async |cluster| {
         cluster.node(1).kill();
         cluster.gateways[0].kill();
         let log = File::create(cluster.path("logs/signals.log"))?.into();
@@ -128,14 +100,14 @@ fn signals_during_the_start_do_not_kill_a_server() {
             let server = Server::start(kind, &pipe, &log)?;
             // Fails until there is a reader.
             let open = || rustix::fs::open(&pipe, OFlags::WRONLY | OFlags::NONBLOCK, Mode::empty());
-            let writer = wait_for(cluster, || open().ok()).await;
+            let writer = soon(|| Ok(open()?)).await;
             let mut writer = File::from(writer.context("the configuration is not read")?);
             for signal in [Signal::HUP, Signal::USR1, Signal::XFSZ, Signal::TERM] {
                 server.signal(signal)?;
             }
             writer.write_all(&fs::read(config(cluster, kind))?)?;
             drop(writer);
-            server.ends_well(cluster).await.context(kind)?;
+            server.ends_well().await.context(kind)?;
         }
         Ok(())
     });

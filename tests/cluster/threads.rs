@@ -3,17 +3,13 @@
 use std::process::Command;
 
 use anyhow::ensure;
-use quorate_harness::{cluster::ClusterOptions, with_cluster};
+use quorate_harness::with_cluster;
 
-use crate::PROGRAM;
+use crate::{PROGRAM, setup::with_shards};
 
 #[test]
 fn each_setting_for_threads_overrides_the_one_before() {
-    let options = ClusterOptions {
-        shards: 1,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_shards(1), async |cluster| {
         // A variable stays set for the following starts.
         for (variable, flags, expected) in [
             (

@@ -18,15 +18,16 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use quorate_harness::{cluster, need};
+use page::{Step, Values};
+use quorate_harness::need;
 use quorate_link::Env;
+use shell::Shell;
 
 use crate::{
     PROGRAM,
     demo::{READY_TIME_MAX, free_port_base},
+    setup::take_turn,
 };
-use page::{Step, Values};
-use shell::Shell;
 
 const ROOT: &str = env!("CARGO_MANIFEST_DIR");
 
@@ -84,11 +85,7 @@ fn reports_are_read() -> anyhow::Result<()> {
 
 /// Runs the steps of a page in a new directory, on free ports.
 fn follow(path: &str) -> anyhow::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-    let env = Env::system();
-    let _turn = runtime.block_on(cluster::take_turn(&env))?;
+    let (env, _turn) = (Env::system(), take_turn()?);
     let place = tempfile::tempdir()?;
     for folder in ["deploy", "gateway"] {
         symlink(Path::new(ROOT).join(folder), place.path().join(folder))?;

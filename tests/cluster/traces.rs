@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Result, ensure};
 use data_encoding::HEXLOWER;
 use opentelemetry_proto::tonic::{
     collector::trace::v1::{
@@ -19,7 +19,7 @@ use opentelemetry_proto::tonic::{
 };
 use quorate_harness::{
     citizens,
-    cluster::{Cluster, ClusterOptions, SITES},
+    cluster::{Cluster, SITES},
 };
 use quorate_link::{Env, Role, certs::CertificateAuthority};
 use serde_json::Value;
@@ -29,7 +29,11 @@ use tonic::{
     transport::{Identity, Server, ServerTlsConfig, server::TcpIncoming},
 };
 
-use crate::PROGRAM;
+use crate::{
+    PROGRAM,
+    commands::{Commands as _, json_lines},
+    setup::with_shards,
+};
 
 const WAIT_TIME_MAX: Duration = Duration::from_secs(60);
 const TERMINAL_SPAN: &str = "00f067aa0ba902b7";
@@ -140,11 +144,7 @@ impl Received {
 
 /// Nodes send to the receiver without TLS, and the gateway with it. All log in JSON.
 async fn traced_cluster(receiver: &Receiver) -> Result<Cluster> {
-    let options = ClusterOptions {
-        shards: 1,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    let mut cluster = Cluster::lay_out(options).await?;
+    let mut cluster = Cluster::lay_out(with_shards(1)).await?;
     let authority = CertificateAuthority::new("receiver")?;
     fs::write(cluster.path("receiver.pem"), authority.cert_pem())?;
     let issued = authority.issue(&Role::Gateway("receiver".into()), &["127.0.0.1"])?;
@@ -185,7 +185,7 @@ async fn a_sale_is_traced_from_the_terminal_to_the_ledger_without_an_id() -> Res
         cli.clone().with_variables(variables)
     };
 
-    cli.run(0, &["sell", &id])?;
+    cli.ok(&format!("sell {id}"))?;
     in_trace(1, "00").run(0, &["sell", &id])?;
     in_trace(2, "invalid").run(0, &["sell", &id])?;
     in_trace(3, "01").run(0, &["sell", &id, "--request-id", REQUEST_ID])?;
@@ -222,8 +222,7 @@ async fn a_sale_is_traced_from_the_terminal_to_the_ledger_without_an_id() -> Res
     for process in cluster.gateways.iter_mut().chain(&mut cluster.nodes[..1]) {
         process.stop(&env).await?;
         let log = process.log();
-        let lines: Result<Vec<Value>, _> = log.lines().map(serde_json::from_str).collect();
-        let lines = lines.with_context(|| format!("a line is not JSON: {log}"))?;
+        let lines = json_lines(&log)?;
         ensure!(lines.iter().any(|line| line["ready"].is_string()), "{log}");
         let says = |line: &Value| line["message"] == "sending traces" && line["level"] == "INFO";
         ensure!(lines.iter().any(says), "{log}");

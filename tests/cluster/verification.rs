@@ -4,18 +4,13 @@ use std::{fs, time::Duration};
 
 use anyhow::{Context as _, bail, ensure};
 use prost::Message as _;
-use quorate_harness::{
-    cluster::{Cluster, ClusterOptions},
-    with_cluster,
-    workload::{Workload, WorkloadOptions},
-};
+use quorate_harness::{cluster::Cluster, with_cluster, workload::WorkloadOptions};
 use quorate_proto::admin::{RunVerificationRequest, run_verification_response::Event};
 use sha2::{Digest as _, Sha256};
 
-use crate::PROGRAM;
+use crate::{checks::until, commands::Commands as _, sales::Sales, setup::with_shards};
 
 const SHARDS: usize = 4;
-const SALES: u64 = 100;
 const TIME_MAX: Duration = Duration::from_secs(60);
 
 /// The checkpoints that a node keeps: each has a thread.
@@ -65,45 +60,31 @@ async fn interrupted(cluster: &mut Cluster) -> anyhow::Result<Vec<u8>> {
 
 #[test]
 fn a_verification_is_continued_after_a_split_and_the_restart_of_a_node() {
-    let options = ClusterOptions {
-        shards: SHARDS as u32,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_shards(SHARDS as u32), async |cluster| {
         let (cli, file) = (cluster.cli(), cluster.path("progress"));
-        let verify = [
-            "admin",
-            "verify",
-            "--progress-file",
-            file.to_str().context("a path")?,
-        ];
-        let workload = Workload::start(cluster, WorkloadOptions::with_slips(41))?;
-        workload.await_grants(SALES, TIME_MAX).await?;
-        cli.run(0, &verify)?;
+        let verify = format!("admin verify --progress-file {}", file.display());
+        let sales = Sales::start(cluster, WorkloadOptions::with_slips(41)).await?;
+        cli.ok(&verify)?;
         ensure!(!file.exists());
         let pids = cluster.node_pids()?;
-        let are_freed = async |_: &_| pids.iter().all(|pid| checkpoints(*pid) == 0);
-        cluster
-            .await_status("the checkpoints are freed", are_freed)
-            .await?;
+        let are_freed = || pids.iter().all(|pid| checkpoints(*pid) == 0);
+        until(&cluster.env, "the checkpoints are freed", are_freed).await?;
 
         let saved = interrupted(cluster).await?;
-        cli.run(0, &["admin", "shard", "split", "--shard", "1", "--watch"])?;
-        cluster.node(1).kill();
-        workload.await_grants(SALES, TIME_MAX).await?;
-        cluster.node(1).start(&[])?;
+        cli.ok("admin shard split --shard 1 --watch")?;
+        sales.go_on_without(cluster, 1).await?;
         cluster.await_whole().await?;
 
         for other in [&saved[..saved.len() - 1], b"code,name\n"] {
             fs::write(&file, other)?;
-            cli.error(2, &verify)?;
+            cli.refusal(&verify)?;
             ensure!(fs::read(&file)? == other);
         }
         fs::write(&file, saved)?;
-        let continued = cli.run(0, &verify)?;
+        let continued = cli.ok(&verify)?;
         let shards = continued["shards"].as_array().context("no shards")?;
         ensure!(shards.len() == 1 + SHARDS, "it started again: {continued}");
         ensure!(!file.exists());
-        workload.finish().await.map(drop)
+        sales.finish(cluster).await
     });
 }

@@ -13,6 +13,7 @@ mod grant;
 mod help_desk;
 mod history;
 mod join;
+mod left_out;
 mod majority;
 mod operations;
 mod pepper;

@@ -10,6 +10,7 @@ mod holder;
 mod limits;
 mod oversight;
 mod overview;
+mod pages;
 mod programs;
 mod report;
 mod runbooks;
@@ -24,7 +25,7 @@ use std::{collections::BTreeMap, io, path::PathBuf, sync::Arc};
 use clap::Args;
 use futures_util::FutureExt as _;
 use prost::Name;
-use quorate_client::{AdminClient, Operator, Rpc};
+use quorate_client::{AdminClient, AdminError, Operator, Pages, Rpc, Streaming};
 use quorate_common::{
     context::{CliContext, CommonOptions},
     exit::{Exit, Failure},
@@ -235,30 +236,28 @@ impl Desk {
             "CancelOperation" => self.change(request, AdminClient::cancel_operation).await,
             "ApproveChange" => self.change(request, AdminClient::approve_change).await,
             "DiscardChange" => self.change(request, AdminClient::discard_change).await,
-            "PutProgram" => self.change(request, AdminClient::put_program).await,
-            "PutSupplementedProgram" => {
-                self.change(request, AdminClient::put_supplemented_program)
-                    .await
+            "PutProgram" => {
+                self.check_gateways_if_sent(&request["supplement"]["rules"])
+                    .await?;
+                self.change(request, AdminClient::put_program).await
             }
             "CorrectSale" => self.change(request, AdminClient::correct_sale).await,
             "SettleSale" => self.change(request, AdminClient::settle_sale).await,
             "Grant" => self.change(request, AdminClient::grant).await,
             "ReviewLargeSale" => self.change(request, AdminClient::review_large_sale).await,
-            "SetRegisterRow" => self.change(request, AdminClient::set_register_row).await,
             "CorrectRegisterRow" => {
-                let (request, time_limit) = (message(request)?, self.context.time_limit);
-                let corrected =
-                    super::admin::register::correct_row(request, &self.operator, time_limit);
-                Ok(json::value(&corrected.await?))
+                self.check_gateways_if_sent(&request["additions"]).await?;
+                self.change(request, AdminClient::correct_register_row)
+                    .await
             }
             "SetHold" => self.change(request, AdminClient::set_hold).await,
             "BlockCards" => self.change(request, AdminClient::block_cards).await,
             "ReplaceCard" => self.replace_card(request).await,
             "SuspendSite" => self.change(request, AdminClient::suspend_site).await,
             "RevokeDevice" => self.change(request, AdminClient::revoke_device).await,
-            "IssueEnrollmentCode" => {
-                let method = AdminClient::issue_enrollment_code;
-                self.call(request, method).await
+            "IssueEnrollmentCodes" => {
+                self.change(request, AdminClient::issue_enrollment_codes)
+                    .await
             }
             _ => Err(Failure::usage(format!("there is no method {method:?}"))),
         }
@@ -277,6 +276,25 @@ impl Desk {
             *first_date = day.to_string();
         }
         Ok(())
+    }
+
+    /// Fails if the request has this field, and a gateway would drop it.
+    async fn check_gateways_if_sent(&self, field: &Value) -> Result<(), Failure> {
+        if !field.is_null() {
+            let time_limit = self.context.time_limit;
+            self.operator.require_upgraded_gateways(time_limit).await?;
+        }
+        Ok(())
+    }
+
+    /// Calls a method that reads many records, and answers in pages.
+    async fn pages<Message: Clone + Send + Sync, Page: Send>(
+        &self,
+        request: Message,
+        method: impl for<'a> Rpc<'a, AdminClient, Message, Streaming<Page>>,
+    ) -> Result<Pages<Page, AdminError>, AdminError> {
+        let time_limit = self.context.full_read_time_limit();
+        self.operator.pages(request, method, time_limit).await
     }
 
     /// Calls a method of the contract that changes nothing.

@@ -64,11 +64,7 @@ pub(crate) async fn run(args: DoctorArgs, output: Output, env: &Env) -> Result<E
         );
         parts.chain([summary]).collect::<Vec<_>>().join("\n\n")
     })?;
-    Ok(if failed == 0 {
-        Exit::Ok
-    } else {
-        Exit::Difference
-    })
+    Ok(Exit::verified(failed == 0))
 }
 
 fn render(examination: &Examination, painter: Painter) -> String {

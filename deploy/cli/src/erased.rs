@@ -14,7 +14,6 @@ use quorate_proto::{
     admin::{GetActivityRequest, GetProgramVersionRequest, ListProgramsRequest},
     ids::ProgramId,
     program::Program,
-    status::ErrorReason,
     time::unix_ms,
 };
 
@@ -133,21 +132,15 @@ pub(crate) async fn coverage(
     })
 }
 
-/// The ledger's time, Unix milliseconds. A gateway of an earlier release does not send it, which leaves this machine's.
+/// The ledger's time, Unix milliseconds.
 async fn now_ms(operator: &Operator, context: &CliContext) -> Result<i64, Failure> {
     let request = GetActivityRequest {
         span_seconds: 1,
         ..GetActivityRequest::default()
     };
     let answer = operator.call(request, AdminClient::get_activity, context.time_limit);
-    let now = match answer.await.map_err(Failure::from) {
-        Err(failure) if failure.is_unknown_call() => None,
-        answer => answer?.ledger_time,
-    };
-    Ok(now
-        .as_ref()
-        .and_then(unix_ms)
-        .unwrap_or_else(|| context.now_ms()))
+    let now_ms = answer.await?.ledger_time.as_ref().and_then(unix_ms);
+    now_ms.ok_or_else(|| Failure::unexpected("the gateway has not sent the time of the ledger"))
 }
 
 /// The fewest days for which this or an earlier version has kept sales. A longer period does not bring back what was erased.
@@ -167,17 +160,9 @@ async fn shortest_period(
         };
         let method = AdminClient::get_program_version;
         let answer = operator.call(request, method, context.time_limit).await;
-        let earlier = match answer.map_err(Failure::from) {
-            // Before cluster version 6, no earlier version is kept.
-            Err(failure)
-                if failure.is_unknown_call()
-                    || failure.reason == Some(ErrorReason::InvalidField) =>
-            {
-                None
-            }
-            answer => answer?.program,
+        let Some(earlier) = answer?.program else {
+            break;
         };
-        let Some(earlier) = earlier else { break };
         let period = earlier.erase_after_days;
         days = days.min(period.unwrap_or(ERASE_AFTER_DAYS_DEFAULT.into()).into());
     }

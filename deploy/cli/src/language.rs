@@ -18,6 +18,5 @@ pub(crate) fn run(args: &LanguageArgs, output: Output) -> Result<Exit, Failure> 
     let file = Languages::template(&args.tag).map_err(|error| Failure::usage(error.to_string()))?;
     let text = serde_json::to_string_pretty(&file).expect("its keys are texts");
     let value = serde_json::json!({ "language": file.tag(), "file": text });
-    output.print(&value, |_| text)?;
-    Ok(Exit::Ok)
+    output.show(&value, |_| text)
 }

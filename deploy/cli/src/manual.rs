@@ -32,8 +32,7 @@ pub(crate) fn completions(
     clap_complete::generate(args.shell, &mut program, name, &mut script);
     let script = String::from_utf8_lossy(&script).into_owned();
     let value = json!({ "shell": args.shell.to_string(), "script": script });
-    output.print(&value, |_| script)?;
-    Ok(Exit::Ok)
+    output.show(&value, |_| script)
 }
 
 pub(crate) fn man(args: &ManArgs, program: Command) -> Result<Exit, Failure> {

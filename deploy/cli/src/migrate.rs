@@ -123,8 +123,8 @@ fn disks_as_text(disks: &[MigratedDisk], painter: Painter) -> String {
     let headline =
         format!("converted to format {DISK_FORMAT}; the new rows add up to the old ones");
     format!(
-        "{}\n\n{}\n\nSet data_dir in node.toml to the new directory. When all nodes run, check with `quorate admin verify`,\n\
-         and run `quorate admin upgrade finish`.\n\
+        "{}\n\n{}\n\nSet data_dir in node.toml to the new directory, and start each node with `quorate node --migrate`.\n\
+         When all nodes run, check with `quorate admin verify`.\n\
          A person has one ration for each kind of ID until you apply each program with `id_schemes`.",
         painter.paint(Style::Good, &headline),
         table(columns, &[0, 2, 3, 4, 5, 6], rows)

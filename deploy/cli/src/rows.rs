@@ -9,12 +9,14 @@ use std::{
 
 use jiff::{civil::Date, tz::TimeZone};
 use prost::Name;
+use prost_types::Timestamp;
 use quorate_common::{
+    context::CliContext,
     exit::Failure,
     ui::{
         json,
         output::{Output, Painter, Style},
-        spreadsheet,
+        spreadsheet, time,
         workbook::{self, Workbook},
     },
 };
@@ -35,35 +37,36 @@ pub(crate) enum RowFormat {
     Json,
 }
 
-/// A column of the table. Its width is fixed, because a row is printed before the next ones are known.
-pub(crate) struct Column {
-    /// The heading of the column.
-    pub(crate) name: &'static str,
-    /// In character cells; a longer text shifts the rest of its row.
-    pub(crate) width: usize,
-    /// Whether it is aligned to the right.
-    pub(crate) right: bool,
+/// A column of the CSV and the workbook, of the table, or of all three.
+pub(crate) struct Column<R> {
+    /// In the CSV, where scripts depend on it; or [`TABLE_ONLY`].
+    name: &'static str,
+    kind: Kind,
+    value: Value<R>,
+    /// The heading in the table, and the width in character cells. The width is fixed, because a row is printed before the next ones
+    /// are known; a longer text shifts the rest of its row.
+    shown: Option<(&'static str, usize)>,
 }
 
+enum Value<R> {
+    Text(fn(&R) -> String),
+    /// Short in the table, and complete in the CSV.
+    Time(fn(&R) -> Option<Timestamp>),
+    Local(fn(&R, &TimeZone) -> String),
+}
+
+/// The name of a column that the CSV lacks.
+pub(crate) const TABLE_ONLY: &str = "";
+
 /// A message that is printed as a row.
-pub(crate) trait Row: Name + Sized {
-    /// Of the table.
-    const COLUMNS: &'static [Column];
-    /// Columns of the CSV that are newer than its subject and its [further columns](Rows::detailed), and so follow those.
+pub(crate) trait Row: Name + Sized + 'static {
+    /// In their order in both the table and the CSV.
+    const COLUMNS: &'static [Column<Self>];
+
+    /// Numeric columns of the CSV that are newer than its subject and its [further columns](Rows::detailed), and so follow those.
     const APPENDED: &'static [&'static str] = &[];
-    /// The header of the CSV, separated by commas. Scripts depend on the names.
-    fn csv_header() -> String;
 
-    /// What a column of the CSV is in a workbook. Codes are text, even if they consist of digits.
-    fn kind(column: &str) -> Kind;
-
-    /// One value for each of [`Self::COLUMNS`].
-    fn cells(&self, zone: &TimeZone) -> Vec<String>;
-
-    /// One value for each name in [`Self::csv_header`].
-    fn csv(&self, zone: &TimeZone) -> Vec<String>;
-
-    /// The value in a column of [`Rows::detailed`] or [`Self::APPENDED`].
+    /// The number in a column of [`Rows::detailed`] or [`Self::APPENDED`].
     fn detail(&self, _column: &str) -> String {
         String::new()
     }
@@ -84,22 +87,60 @@ pub(crate) trait Row: Name + Sized {
     }
 }
 
-/// A column of text.
-pub(crate) const fn text(name: &'static str, width: usize) -> Column {
+/// A column of any kind but a time. Codes are text, even if they consist of digits.
+pub(crate) const fn column<R>(
+    name: &'static str,
+    kind: Kind,
+    value: fn(&R) -> String,
+) -> Column<R> {
     Column {
         name,
-        width,
-        right: false,
+        kind,
+        value: Value::Text(value),
+        shown: None,
     }
 }
 
-/// A column of numbers.
-pub(crate) const fn number(name: &'static str, width: usize) -> Column {
+pub(crate) const fn text<R>(name: &'static str, value: fn(&R) -> String) -> Column<R> {
+    column(name, Kind::Text, value)
+}
+
+pub(crate) const fn number<R>(name: &'static str, value: fn(&R) -> String) -> Column<R> {
+    column(name, Kind::Number, value)
+}
+
+pub(crate) const fn instant<R>(
+    name: &'static str,
+    value: fn(&R) -> Option<Timestamp>,
+) -> Column<R> {
     Column {
         name,
-        width,
-        right: true,
+        kind: Kind::Time,
+        value: Value::Time(value),
+        shown: None,
     }
+}
+
+/// A column of the table whose text depends on the time zone.
+pub(crate) const fn local<R>(value: fn(&R, &TimeZone) -> String) -> Column<R> {
+    Column {
+        name: TABLE_ONLY,
+        kind: Kind::Text,
+        value: Value::Local(value),
+        shown: None,
+    }
+}
+
+impl<R> Column<R> {
+    /// Also puts the column into the table.
+    pub(crate) const fn shown(mut self, heading: &'static str, width: usize) -> Self {
+        self.shown = Some((heading, width));
+        self
+    }
+}
+
+fn csv_columns<R: Row>() -> impl Iterator<Item = &'static Column<R>> {
+    R::COLUMNS.iter().filter(|column| column.name != TABLE_ONLY)
 }
 
 /// Adds a field to the end of a JSON object, whose other fields keep their order.
@@ -151,10 +192,10 @@ impl Drop for Warnings {
 impl Rows<io::Stdout> {
     /// Without `format`, the common option `--output` decides. Warnings go to the log.
     pub(crate) fn to_stdout(
-        output: Output,
         format: Option<RowFormat>,
-        zone: &TimeZone,
+        context: &CliContext,
     ) -> Result<Self, Failure> {
+        let (output, zone) = (context.output, &context.time_zone);
         let format = format.unwrap_or(match output.is_json() {
             true => RowFormat::Json,
             false => RowFormat::Table,
@@ -252,7 +293,11 @@ impl<W: Write + Send + 'static> Rows<W> {
         self.warnings.texts.extend(row.warnings());
         let subject = self.subject.as_ref();
         let fields = || {
-            let mut fields = row.csv(&self.zone);
+            let mut fields = Vec::from_iter(csv_columns::<R>().map(|column| match column.value {
+                Value::Text(text) => text(row),
+                Value::Local(text) => text(row, &self.zone),
+                Value::Time(at) => time::rfc3339(at(row), &self.zone),
+            }));
             fields.extend(subject.map(|(_, value)| value.clone()));
             fields.extend(self.details.iter().map(|column| row.detail(column)));
             fields.extend(R::APPENDED.iter().map(|column| row.detail(column)));
@@ -263,13 +308,17 @@ impl<W: Write + Send + 'static> Rows<W> {
                 let title =
                     subject.map_or_else(String::new, |(name, value)| format!("{name} {value}\n"));
                 let head = match first {
-                    true => title + &self.painter.paint(Style::Strong, &header(R::COLUMNS)) + "\n",
+                    true => title + &self.painter.paint(Style::Strong, &header::<R>()) + "\n",
                     false => String::new(),
                 };
-                let cells = row.cells(&self.zone);
+                let cells = line::<R>(|_, value| match value {
+                    Value::Text(text) => text(row),
+                    Value::Local(text) => text(row, &self.zone),
+                    Value::Time(at) => time::short(at(row), &self.zone),
+                });
                 let note = Some(row.note()).filter(|it| !it.is_empty());
                 let note = note.map_or_else(String::new, |note| format!("\n  {note}"));
-                writeln!(writer, "{head}{}{note}", line(R::COLUMNS, &cells))
+                writeln!(writer, "{head}{cells}{note}")
             }
             Layout::Workbook(book) => book.row(&fields()),
             Layout::Csv(writer) => {
@@ -328,17 +377,23 @@ impl<W: Write + Send + 'static> Rows<W> {
 
     /// Writes the header of the formats that have one even without rows.
     fn begin<R: Row>(&mut self) -> Result<(), Failure> {
-        let header = R::csv_header();
-        let subject = self.subject.as_ref().map(|(name, _)| *name);
-        let names = header.split(',').chain(subject);
-        let names = names.chain(self.details.iter().map(String::as_str));
-        let names = names.chain(R::APPENDED.iter().copied());
+        let own = csv_columns::<R>().map(|column| (column.name, column.kind));
+        let subject = self.subject.iter().map(|(name, _)| (*name, Kind::Text));
+        let further = self.details.iter().map(String::as_str);
+        let further = further.chain(R::APPENDED.iter().copied());
+        let columns = own
+            .chain(subject)
+            .chain(further.map(|name| (name, Kind::Number)));
         let written = match &mut self.layout {
             Layout::Table(_) | Layout::Json(_) => Ok(()),
-            Layout::Workbook(book) => {
-                book.header(names.map(|it| (it.to_owned(), R::kind(it))).collect())
-            }
-            Layout::Csv(writer) => writer.write_record(names).map_err(cause),
+            Layout::Workbook(book) => book.header(
+                columns
+                    .map(|(name, kind)| (name.to_owned(), kind))
+                    .collect(),
+            ),
+            Layout::Csv(writer) => writer
+                .write_record(columns.map(|(name, _)| name))
+                .map_err(cause),
         };
         self.judge(written)
     }
@@ -363,19 +418,24 @@ fn cause(error: csv::Error) -> io::Error {
     }
 }
 
-fn header(columns: &[Column]) -> String {
-    let names: Vec<_> = columns.iter().map(|c| c.name.to_uppercase()).collect();
-    line(columns, &names)
+fn header<R: Row>() -> String {
+    line::<R>(|heading, _| heading.to_uppercase())
 }
 
-fn line(columns: &[Column], cells: &[String]) -> String {
+/// A line of the table. `cell` gets the heading and the value of each column.
+fn line<R: Row>(cell: impl Fn(&str, &Value<R>) -> String) -> String {
     let mut line = String::new();
-    for (column, cell) in columns.iter().zip(cells) {
+    for column in R::COLUMNS {
+        let Some((heading, width)) = column.shown else {
+            continue;
+        };
+        let cell = cell(heading, &column.value);
         // A Korean letter takes two cells.
-        let padding = " ".repeat(column.width.saturating_sub(cell.width()));
-        match column.right {
-            true => line.extend([&*padding, cell, "  "]),
-            false => line.extend([&**cell, &*padding, "  "]),
+        let padding = " ".repeat(width.saturating_sub(cell.width()));
+        if matches!(column.kind, Kind::Number) {
+            line.extend([&*padding, &cell, "  "]);
+        } else {
+            line.extend([&*cell, &padding, "  "]);
         }
     }
     line.truncate(line.trim_end().len());
@@ -392,23 +452,11 @@ mod tests {
     use super::*;
 
     impl Row for DenialCount {
-        const COLUMNS: &'static [Column] = &[text("reason", 8), number("count", 5), text("", 0)];
-
-        fn csv_header() -> String {
-            "reason,count".to_owned()
-        }
-
-        fn kind(_: &str) -> Kind {
-            Kind::Text
-        }
-
-        fn cells(&self, _: &TimeZone) -> Vec<String> {
-            vec![self.reason.clone(), self.count.to_string(), String::new()]
-        }
-
-        fn csv(&self, _: &TimeZone) -> Vec<String> {
-            vec![self.reason.clone(), self.count.to_string()]
-        }
+        #[rustfmt::skip]
+        const COLUMNS: &'static [Column<Self>] = &[
+        text("reason", |denials: &Self| denials.reason.clone()).shown("reason", 8),
+        number("count", |denials: &Self| denials.count.to_string()).shown("count", 5),
+    ];
     }
 
     fn two() -> [DenialCount; 2] {

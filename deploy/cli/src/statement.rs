@@ -1,7 +1,7 @@
 //! Statements, as `quorate admin report sites` and `quorate stock statement` ask for them and print them.
 
 use clap::Args;
-use jiff::{civil::Date, tz::TimeZone};
+use jiff::civil::Date;
 use quorate_common::{
     context::CliContext,
     exit::Failure,
@@ -12,7 +12,9 @@ use quorate_proto::{
     v1::{GetStatementRequest, StatementLine},
 };
 
-use crate::rows::{Column, Kind, Row, RowFormat, Rows, add_field, number, text};
+use crate::rows::{
+    Column, Kind, Row, RowFormat, Rows, TABLE_ONLY, add_field, column, number, text,
+};
 
 /// A product has at most so many decimals.
 const DECIMALS: usize = 3;
@@ -66,7 +68,7 @@ impl StatementArgs {
     }
 
     pub(crate) fn output(&self, context: &CliContext) -> Result<Rows<std::io::Stdout>, Failure> {
-        Rows::to_stdout(context.output, self.format, &context.time_zone)
+        Rows::to_stdout(self.format, context)
     }
 }
 
@@ -99,8 +101,7 @@ fn payable(line: &StatementLine) -> String {
     let is_mixed = line.program.is_empty() && line.unit.contains(" or ");
     // Every program with this product reports the unattributed sales, so each would pay for them.
     let is_shared = !line.program.is_empty() && !matches!(&*line.unattributed, "" | "0");
-    // A gateway of release 1.0.0 does not say what is unsettled.
-    if is_mixed || is_shared || line.unsettled.is_empty() {
+    if is_mixed || is_shared {
         return String::new();
     }
     handed_over(line).map(decimal).unwrap_or_default()
@@ -113,70 +114,43 @@ fn parse_month(text: &str) -> Result<Date, &'static str> {
 }
 
 impl Row for StatementLine {
-    const COLUMNS: &'static [Column] = &[
-        text("site", 10),
-        text("product", 10),
-        text("from", 10),
-        text("to", 10),
-        number("opening", 10),
-        number("received", 10),
-        number("adjusted", 8),
-        number("sold", 10),
-        number("paper", 8),
-        number("irregular", 9),
-        number("late", 8),
-        number("returned", 8),
-        number("closing", 10),
-        text("state", 15),
-        number("unsettled", 9),
-        text("unit", 4),
-        text("program", 18),
-        number("payable", 10),
+    #[rustfmt::skip]
+    const COLUMNS: &'static [Column<Self>] = &[
+        text("site_code", |line: &Self| line.site_code.clone()).shown("site", 10),
+        text("site_name", |line| line.site_name.clone()),
+        text("site_type", |line| line.site_type.clone()),
+        text("region", |line| line.region.clone()),
+        text("product", |line: &Self| line.product.clone()).shown("product", 10),
+        column("first_date", Kind::Date, |line: &Self| line.first_date.clone()).shown("from", 10),
+        column("last_date", Kind::Date, |line: &Self| line.last_date.clone()).shown("to", 10),
+        number("opening", |line: &Self| line.opening.clone()).shown("opening", 10),
+        number("received", |line: &Self| line.received.clone()).shown("received", 10),
+        number("adjusted", |line: &Self| line.adjusted.clone()).shown("adjusted", 8),
+        number("variance", |line| line.variance.clone()),
+        number("sold", |line: &Self| line.sold.clone()).shown("sold", 10),
+        number("sold_on_paper", |line: &Self| line.sold_on_paper.clone()).shown("paper", 8),
+        number("sold_irregular", |line: &Self| line.sold_irregular.clone()).shown("irregular", 9),
+        number("sold_late", |line: &Self| line.sold_late.clone()).shown("late", 8),
+        number("returned", |line: &Self| line.returned.clone()).shown("returned", 8),
+        number("returned_late", |line| line.returned_late.clone()),
+        number("closing", |line: &Self| line.closing.clone()).shown("closing", 10),
+        text(TABLE_ONLY, state).shown("state", 15),
+        column("is_closed", Kind::Flag, |line| line.is_closed.to_string()),
+        column("is_partial", Kind::Flag, |line| line.is_partial.to_string()),
+        text("program", |line| line.program.clone()),
+        text("unit", |line| line.unit.clone()),
+        number("unsettled", |line: &Self| line.unsettled.clone()).shown("unsettled", 9),
+        text(TABLE_ONLY, |line: &Self| line.unit.clone()).shown("unit", 4),
+        text(TABLE_ONLY, |line: &Self| line.program.clone()).shown("program", 18),
+        number("unsettled_closing", |line| line.unsettled_closing.clone()),
+        number("irregular_cleared", |line| line.irregular_cleared.clone()),
+        number("corrected", |line| line.corrected.clone()),
+        number("lost", |line| line.lost.clone()),
+        number("other_programs", |line| line.other_programs.clone()),
+        number("unattributed", |line| line.unattributed.clone()),
+        column("recheck_from", Kind::Date, |line| line.recheck_from.clone()),
+        number("payable", payable).shown("payable", 10),
     ];
-
-    fn csv_header() -> String {
-        "site_code,site_name,site_type,region,product,first_date,last_date,opening,received,adjusted,variance,\
-         sold,sold_on_paper,sold_irregular,sold_late,returned,returned_late,closing,is_closed,is_partial,\
-         program,unit,unsettled,unsettled_closing,irregular_cleared,corrected,lost,other_programs,unattributed,recheck_from,payable"
-            .to_owned()
-    }
-
-    fn kind(column: &str) -> Kind {
-        match column {
-            "site_code" | "site_name" | "site_type" | "region" | "product" | "program" | "unit" => {
-                Kind::Text
-            }
-            "first_date" | "last_date" | "recheck_from" => Kind::Date,
-            "is_closed" | "is_partial" => Kind::Flag,
-            _ => Kind::Number,
-        }
-    }
-
-    fn cells(&self, _: &TimeZone) -> Vec<String> {
-        let state = if self.is_closed { "closed" } else { "open" };
-        let partial = if self.is_partial { ", partial" } else { "" };
-        let cells = [
-            &self.site_code,
-            &self.product,
-            &self.first_date,
-            &self.last_date,
-            &self.opening,
-            &self.received,
-            &self.adjusted,
-            &self.sold,
-            &self.sold_on_paper,
-            &self.sold_irregular,
-            &self.sold_late,
-            &self.returned,
-            &self.closing,
-            &format!("{state}{partial}"),
-            &self.unsettled,
-            &self.unit,
-            &self.program,
-            &payable(self),
-        ];
-        cells.map(String::clone).into()
-    }
 
     fn json(&self) -> String {
         let mut object = json::text(self);
@@ -202,43 +176,12 @@ impl Row for StatementLine {
         ];
         warnings.into_iter().flatten().collect()
     }
+}
 
-    fn csv(&self, _: &TimeZone) -> Vec<String> {
-        let cells = [
-            &self.site_code,
-            &self.site_name,
-            &self.site_type,
-            &self.region,
-            &self.product,
-            &self.first_date,
-            &self.last_date,
-            &self.opening,
-            &self.received,
-            &self.adjusted,
-            &self.variance,
-            &self.sold,
-            &self.sold_on_paper,
-            &self.sold_irregular,
-            &self.sold_late,
-            &self.returned,
-            &self.returned_late,
-            &self.closing,
-            &self.is_closed.to_string(),
-            &self.is_partial.to_string(),
-            &self.program,
-            &self.unit,
-            &self.unsettled,
-            &self.unsettled_closing,
-            &self.irregular_cleared,
-            &self.corrected,
-            &self.lost,
-            &self.other_programs,
-            &self.unattributed,
-            &self.recheck_from,
-            &payable(self),
-        ];
-        cells.map(String::clone).into()
-    }
+fn state(line: &StatementLine) -> String {
+    let state = if line.is_closed { "closed" } else { "open" };
+    let partial = if line.is_partial { ", partial" } else { "" };
+    format!("{state}{partial}")
 }
 
 #[cfg(test)]
@@ -263,6 +206,5 @@ mod tests {
         assert_eq!(line(["10", "0", "0", "", "L", "3"]), "10");
         assert_eq!(line(["10", "0", "0", "fuel", "L", "3"]), "");
         assert_eq!(line(["10", "0", "0", "", "L or gal", "0"]), "");
-        assert_eq!(line(["10", "0", "", "", "", ""]), "");
     }
 }

@@ -16,11 +16,10 @@ const COMMIT: Option<&str> = None;
 pub(crate) fn run(program: &Command, output: Output) -> Result<Exit, Failure> {
     let value = json!({ "version": program.get_version(), "commit": COMMIT });
     // Scripts read the version as the second word of the only line.
-    output.print(&value, |_| match COMMIT {
+    output.show(&value, |_| match COMMIT {
         Some(commit) => format!("{} ({commit})", program.render_version().trim_end()),
         None => program.render_version(),
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 /// Logs which build a server runs.

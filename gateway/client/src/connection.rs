@@ -16,10 +16,7 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{
-    FutureExt as _,
-    future::{Either, select},
-};
+use futures_util::FutureExt as _;
 use quorate_link::{ChannelOptions, Env, TlsClient, TlsError};
 use quorate_proto::{reach::NEEDS_MAJORITY_HEADER, status::ErrorReason};
 use thiserror::Error;
@@ -173,38 +170,6 @@ impl Connection {
             request.metadata_mut().insert(NEEDS_MAJORITY_HEADER, yes);
         }
         request
-    }
-
-    /// Makes an operator's `call`, and makes it again if it turns out to have gone to a gateway of 1.1.0 that is cut off. Such a gateway
-    /// may answer a read before that is known, but only from its side of the cluster.
-    pub(crate) async fn past_old_gateway<T, Call: Future<Output = Result<T, Failed>>>(
-        &self,
-        is_read: bool,
-        deadline: Deadline,
-        call: impl Fn() -> Call,
-    ) -> Result<T, Failed> {
-        let Shared {
-            gateways,
-            choice,
-            env,
-            ..
-        } = &*self.shared;
-        let index = gateways.current().0;
-        let has_left = choice.leave_old_gateway(gateways, index, deadline, env);
-        match select(Box::pin(call()), has_left.boxed()).await {
-            Either::Left((answer, has_left)) => {
-                if !(is_read && gateways.current().0 == index && has_left.await) {
-                    return answer;
-                }
-            }
-            Either::Right((false, first)) => return first.await,
-            Either::Right((true, _)) => {}
-        }
-        let answer = Box::pin(call()).await;
-        answer.map_err(|failed| Failed {
-            maybe_done: true,
-            ..failed
-        })
     }
 
     /// Chooses the gateway for the next attempt at an operator's stream, which has failed at gateway `index`.

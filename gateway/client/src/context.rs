@@ -13,7 +13,7 @@ use quorate_link::{Env, HttpProxy, SealingKey, TlsMaterial};
 use quorate_proto::ids::{DeviceId, ProgramId, SiteCode};
 use thiserror::Error;
 
-pub use file::{ClockEntry, ContextFile, ContextKeys, OperatorEntry, PurposeName, TerminalEntry};
+pub use file::{ClockEntry, ContextFile, OperatorEntry, PurposeName, TerminalEntry};
 
 use crate::{
     builder::TerminalBuilder,
@@ -31,7 +31,7 @@ pub struct Context {
     pub value: ContextFile,
     /// Where it is.
     pub path: PathBuf,
-    /// See [`ContextKeys::proxy`].
+    /// See [`ContextFile::proxy`].
     pub proxy: Option<HttpProxy>,
 }
 
@@ -68,54 +68,21 @@ impl Context {
             };
             FileError::invalid(path, message)
         })?;
-        Self::of_keys(keys, path)
+        Self::new(keys, path)
     }
 
-    /// The context of a file at `path` that has these keys.
+    /// The context of a file at `path` that has these keys. Their paths are relative to that file.
     ///
     /// # Errors
     /// The proxy is not valid.
-    pub fn of_keys(keys: ContextKeys, path: impl Into<PathBuf>) -> Result<Self, ContextError> {
-        let ContextKeys {
-            gateways,
-            proxy,
-            public,
-            ca,
-            program,
-            time_zone,
-            id_scheme,
-            purpose,
-            clock,
-            terminal,
-            operator,
-        } = keys;
-        let value = ContextFile {
-            gateways,
-            public,
-            ca,
-            program,
-            time_zone,
-            id_scheme,
-            purpose,
-            clock,
-            terminal,
-            operator,
-        };
-        let mut context = Self::new(value, path);
-        let proxy = proxy.as_deref().map(str::parse::<HttpProxy>).transpose();
-        context.proxy = proxy.map_err(|error| context.invalid(format!("`proxy`: {error}")))?;
-        Ok(context)
-    }
-
-    /// A context with these keys, whose paths are relative to the file `path`.
-    #[must_use]
-    pub fn new(value: ContextFile, path: impl Into<PathBuf>) -> Self {
-        let path = path.into();
-        Self {
-            value,
-            path,
-            proxy: None,
-        }
+    pub fn new(value: ContextFile, path: impl Into<PathBuf>) -> Result<Self, ContextError> {
+        let (path, proxy) = (
+            path.into(),
+            value.proxy.as_deref().map(str::parse::<HttpProxy>),
+        );
+        let invalid = |error| FileError::invalid(&path, format!("`proxy`: {error}"));
+        let proxy = proxy.transpose().map_err(invalid)?;
+        Ok(Self { value, path, proxy })
     }
 
     /// The context's terminal. Must be called inside the runtime that will drive its calls.

@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use quorate_link::Env;
+use tonic::Status;
 
 /// Less time than this is not enough for another attempt. A late answer to a sale would leave its outcome unknown.
 pub(crate) const ATTEMPT_TIME_MIN: Duration = Duration::from_millis(500);
@@ -39,4 +40,14 @@ impl Deadline {
     pub(crate) fn left(self, env: &Env) -> Duration {
         self.at.saturating_sub(env.monotonic())
     }
+}
+
+/// Waits for an answer on a stream. Silence counts as a gateway that cannot be reached.
+pub(crate) async fn in_time<T>(
+    env: &Env,
+    limit: Duration,
+    answer: impl Future<Output = Result<T, Status>>,
+) -> Result<T, Status> {
+    let answered = env.timeout(limit, answer).await;
+    answered.map_err(|_| Status::unavailable("no answer in time"))?
 }

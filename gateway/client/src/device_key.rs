@@ -1,7 +1,5 @@
 //! The key pair that identifies a device.
 
-use std::fmt;
-
 use ed25519_dalek::{Signer as _, SigningKey};
 use hmac::{Hmac, KeyInit as _, Mac as _};
 use quorate_link::Env;
@@ -13,7 +11,8 @@ use zeroize::Zeroizing;
 const LOGIN_CONTEXT: &[u8] = b"quorate-session-v1";
 
 /// An Ed25519 key pair. Never printed; wiped when dropped.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("DeviceKey {{ .. }}")]
 pub struct DeviceKey {
     key: SigningKey,
 }
@@ -94,12 +93,6 @@ pub(crate) fn derived_request_id(key: &[u8; 32], parts: &[&[u8]]) -> RequestId {
     bytes.copy_from_slice(&mac.finalize().into_bytes()[..16]);
     let uuid = uuid::Builder::from_custom_bytes(bytes).into_uuid();
     RequestId::from_bytes(uuid.into_bytes()).expect("a UUID of version 8 is not nil")
-}
-
-impl fmt::Debug for DeviceKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("DeviceKey").finish_non_exhaustive()
-    }
 }
 
 #[cfg(test)]

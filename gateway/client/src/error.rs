@@ -27,6 +27,24 @@ pub struct Rejection {
     pub field: Option<String>,
 }
 
+impl Rejection {
+    /// A refusal that a terminal makes by itself, as a gateway would.
+    pub fn new(reason: ErrorReason, message: impl fmt::Display) -> Self {
+        Self {
+            reason: Some(reason),
+            message: message.to_string(),
+            field: None,
+        }
+    }
+
+    /// Names the field at fault.
+    #[must_use]
+    pub fn of_field(mut self, field: &str) -> Self {
+        self.field = Some(field.to_owned());
+        self
+    }
+}
+
 /// No answer before the deadline.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub struct Outage {
@@ -110,6 +128,36 @@ pub enum WriteError {
     },
 }
 
+impl ReadError {
+    /// The outage that has stopped the call or its login.
+    #[must_use]
+    pub const fn outage(&self) -> Option<&Outage> {
+        match self {
+            Self::Unavailable(outage) | Self::Session(SessionError::Unavailable(outage)) => {
+                Some(outage)
+            }
+            _ => None,
+        }
+    }
+}
+
+/// For a caller that keeps the request and will repeat it, an unknown outcome is one more outage.
+impl From<WriteError> for ReadError {
+    fn from(error: WriteError) -> Self {
+        match error {
+            WriteError::Rejected(rejection) => Self::Rejected(rejection),
+            WriteError::Session(error) => Self::Session(error),
+            WriteError::Unavailable(outage) => Self::Unavailable(outage),
+            WriteError::OutcomeUnknown { cause, .. } => Self::Unavailable(Outage {
+                reason: Some(ErrorReason::OutcomeUnknown),
+                message: cause,
+                attempts: 1,
+                retry_after: None,
+            }),
+        }
+    }
+}
+
 /// Why an operator's call was not answered.
 #[derive(Clone, Debug, PartialEq, Eq, Error)]
 pub enum AdminError {
@@ -178,23 +226,12 @@ impl Failed {
 
     /// The service has asked this caller to wait for longer than its deadline allows. This attempt was not sent, but an earlier one may have been.
     pub(crate) fn sent_back(wait: Duration) -> Self {
-        let message =
+        let mut failed = Self::late(0, false);
+        failed.last.reason = Some(ErrorReason::Overloaded);
+        failed.last.retry_after = Some(wait);
+        failed.message =
             "too many calls at once; this terminal must wait before its next call".to_owned();
-        let last = Attempt {
-            reason: Some(ErrorReason::Overloaded),
-            maybe_done: false,
-            retryable: true,
-            unreachable: false,
-            lacks_majority: false,
-            retry_after: Some(wait),
-        };
-        Self {
-            last,
-            message,
-            field: None,
-            attempts: 0,
-            maybe_done: false,
-        }
+        failed
     }
 
     /// The deadline passed while a terminal with so many `gateways` was connecting. An earlier attempt may have been sent.
@@ -232,17 +269,13 @@ impl Failed {
     }
 
     pub(crate) fn into_session(self) -> SessionError {
-        match self.split() {
-            Ok(rejection) => SessionError::Rejected(rejection),
-            Err(outage) => SessionError::Unavailable(outage),
-        }
+        self.split()
+            .map_or_else(SessionError::Unavailable, SessionError::Rejected)
     }
 
     pub(crate) fn into_read(self) -> ReadError {
-        match self.split() {
-            Ok(rejection) => ReadError::Rejected(rejection),
-            Err(outage) => ReadError::Unavailable(outage),
-        }
+        self.split()
+            .map_or_else(ReadError::Unavailable, ReadError::Rejected)
     }
 
     pub(crate) fn into_write(self, request_id: RequestId) -> WriteError {
@@ -254,10 +287,8 @@ impl Failed {
                 cause: self.into_outage().to_string(),
             };
         }
-        match self.split() {
-            Ok(rejection) => WriteError::Rejected(rejection),
-            Err(outage) => WriteError::Unavailable(outage),
-        }
+        self.split()
+            .map_or_else(WriteError::Unavailable, WriteError::Rejected)
     }
 
     pub(crate) fn into_change(self) -> AdminError {
@@ -268,10 +299,8 @@ impl Failed {
     }
 
     pub(crate) fn into_admin(self) -> AdminError {
-        match self.split() {
-            Ok(rejection) => AdminError::Rejected(rejection),
-            Err(outage) => AdminError::Unavailable(outage),
-        }
+        self.split()
+            .map_or_else(AdminError::Unavailable, AdminError::Rejected)
     }
 }
 

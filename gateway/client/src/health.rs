@@ -14,9 +14,9 @@ const NOT_SERVING: [u8; 7] = [0, 0, 0, 0, 2, 8, 2];
 /// What a gateway says about itself. The better of two is the greater.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Health {
-    /// Whether it reaches a majority of the nodes. For a gateway of 1.1.0, whether it is ready.
+    /// Whether it reaches a majority of the nodes.
     pub(crate) has_majority: bool,
-    /// `None` for a gateway of 1.1.0.
+    /// `None` if a busy gateway has rejected the question.
     pub(crate) nodes_reached: Option<u32>,
     /// False only if it says so. A busy gateway may reject the question.
     pub(crate) is_ready: bool,

@@ -17,7 +17,7 @@ use crate::{
 /// What the gateways have told a terminal about the cluster's history.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct KnownHistory {
-    /// From the last login that had one. Gateways of earlier releases send none.
+    /// From the last login that had one.
     pub id: Option<HistoryId>,
     /// When the last challenge expires, Unix milliseconds. It is by a gateway's clock, so it can confirm this machine's.
     pub gateway_time_ms: Option<i64>,

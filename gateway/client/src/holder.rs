@@ -63,7 +63,7 @@ impl NationalId {
     #[must_use]
     pub fn for_program(typed: &str, preferred: &str, program: Option<&ProgramSummary>) -> Self {
         let only = program.and_then(|program| match &program.id_schemes[..] {
-            // Under other programs, released clients send the preferred scheme and get a denial.
+            // A program in the older form gets the preferred scheme, and denies the sale if it accepts only another one.
             [only] if program.extended => Some(only.as_str()),
             _ => None,
         });
@@ -146,20 +146,13 @@ impl NationalId {
 }
 
 impl DeviceKey {
-    /// A value by which this device recognises a card again. `None` for a typed ID: there are so few that a thief of the device
-    /// could try them all.
-    #[must_use]
-    pub fn card_tag(&self, id: &NationalId) -> Option<[u8; 16]> {
-        let parts = [&b"card-tag"[..], id.number().as_bytes()];
-        id.is_card().then(|| self.request_id(&parts).get())
-    }
-
-    /// A value by which this device recognises a customer again: the [tag of a card](Self::card_tag), or 3 bytes for a typed ID. A
-    /// thief of the device can test a guess against those, but many IDs have the same 3 bytes: one in 17 million.
+    /// A value by which this device recognises a customer again: 16 bytes for a card, or 3 bytes for a typed ID. There are so few IDs
+    /// that a thief of the device could try them all, but many have the same 3 bytes: one in 17 million.
     #[must_use]
     pub fn holder_tag(&self, id: &NationalId) -> Vec<u8> {
-        if let Some(tag) = self.card_tag(id) {
-            return tag.to_vec();
+        if id.is_card() {
+            let parts = [&b"card-tag"[..], id.number().as_bytes()];
+            return self.request_id(&parts).get().to_vec();
         }
         let number = DefinedScheme::normalize(id.number());
         let parts = [&b"id-tag"[..], id.scheme().as_bytes(), number.as_bytes()];

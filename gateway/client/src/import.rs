@@ -11,6 +11,8 @@ use thiserror::Error;
 use tonic::{Request, Status};
 
 use crate::{
+    connection::Connection,
+    deadline::in_time,
     error::{AdminError, Failed},
     operator::Operator,
     outcome::Attempt,
@@ -48,10 +50,10 @@ impl Operator {
     ) -> Result<ImportSitesResponse, ImportError> {
         let mut done = 0;
         let mut changes = ImportSitesResponse::default();
-        let mut failures = 0;
+        let mut streams = Streams::of(self);
         loop {
             let done_before = done;
-            let (gateway, address, channel) = self.connection().channel();
+            let mut client = streams.open();
             let batches = sites[done..].chunks(IMPORT_BATCH_SITES);
             let batches: Vec<_> = batches
                 .map(|batch| admin::ImportSitesRequest {
@@ -62,13 +64,17 @@ impl Operator {
                 let request = self
                     .connection()
                     .preferring_majority(Request::new(tokio_stream::iter(batches)));
-                let mut client = AdminClient::over(channel);
-                let mut answers = self
-                    .in_time(batch_time_limit, client.import_sites(request))
-                    .await?
-                    .into_inner();
+                let mut answers = in_time(
+                    self.connection().env(),
+                    batch_time_limit,
+                    client.import_sites(request),
+                )
+                .await?
+                .into_inner();
                 while done < sites.len() {
-                    let answer = self.in_time(batch_time_limit, answers.message()).await?;
+                    let answer =
+                        in_time(self.connection().env(), batch_time_limit, answers.message())
+                            .await?;
                     let answer =
                         answer.ok_or_else(|| Status::unavailable("the stream ended early"))?;
                     changes.added += answer.added;
@@ -82,33 +88,54 @@ impl Operator {
             let Err(status) = streamed.await else {
                 return Ok(changes);
             };
-            failures = if done > done_before { 1 } else { failures + 1 };
-            let judged = Attempt::judge(&status);
-            self.connection().after_stream(gateway, &judged).await;
-            match self.connection().pause_before_next(&judged, failures) {
-                Some(pause) if failures < FAILED_STREAMS_MAX => {
-                    self.connection().env().sleep(pause).await;
-                }
-                _ => {
-                    let failed = Failed::new(judged, &status, address, failures, true);
-                    return Err(ImportError {
-                        sites_done: done,
-                        source: failed.into_admin(),
-                    });
-                }
-            }
+            let resumed = streams.recover(&status, done > done_before).await;
+            resumed.map_err(|source| ImportError {
+                sites_done: done,
+                source,
+            })?;
+        }
+    }
+}
+
+/// The streams of one import. After a stream has broken, the import continues on the next, perhaps at another gateway.
+pub(crate) struct Streams<'c> {
+    connection: &'c Connection,
+    /// The index and the address of the last stream's gateway.
+    gateway: (usize, &'c str),
+    /// Streams that have broken since the last answer.
+    failures: u32,
+}
+
+impl<'c> Streams<'c> {
+    pub(crate) const fn of(operator: &'c Operator) -> Self {
+        Self {
+            connection: operator.connection(),
+            gateway: (0, ""),
+            failures: 0,
         }
     }
 
-    pub(crate) async fn in_time<T>(
-        &self,
-        limit: Duration,
-        answer: impl Future<Output = Result<T, Status>>,
-    ) -> Result<T, Status> {
-        let env = self.connection().env();
-        match env.timeout(limit, answer).await {
-            Ok(answer) => answer,
-            Err(_elapsed) => Err(Status::unavailable("no answer in time")),
-        }
+    /// The client for the next stream.
+    pub(crate) fn open(&mut self) -> AdminClient {
+        let (index, address, channel) = self.connection.channel();
+        self.gateway = (index, address);
+        AdminClient::over(channel)
+    }
+
+    /// Waits until the next stream may be opened, or gives up. `has_advanced`: the broken stream has brought an answer.
+    pub(crate) async fn recover(
+        &mut self,
+        status: &Status,
+        has_advanced: bool,
+    ) -> Result<(), AdminError> {
+        self.failures = if has_advanced { 1 } else { self.failures + 1 };
+        let (judged, (index, address)) = (Attempt::judge(status), self.gateway);
+        self.connection.after_stream(index, &judged).await;
+        let pause = self.connection.pause_before_next(&judged, self.failures);
+        let Some(pause) = pause.filter(|_| self.failures < FAILED_STREAMS_MAX) else {
+            return Err(Failed::new(judged, status, address, self.failures, true).into_admin());
+        };
+        self.connection.env().sleep(pause).await;
+        Ok(())
     }
 }

@@ -31,13 +31,7 @@ pub struct ListLine<'a> {
 
 impl PaperListKey {
     /// The request id of a line. Equal lines of one list can be several sales: `nth` counts them from 1.
-    #[must_use]
-    pub fn line_request_id(&self, line: &ListLine<'_>, nth: u64) -> RequestId {
-        self.extended_line_request_id(line, Amount::whole(line.quantity), None, nth)
-    }
-
-    /// The same for a line that may have decimals or an exception. `line.quantity` is `exact`, rounded up. A line with neither has
-    /// the id of [`PaperListKey::line_request_id`].
+    /// `line.quantity` is `exact`, rounded up.
     #[must_use]
     pub fn extended_line_request_id(
         &self,

@@ -3,8 +3,6 @@
 //! A call says that it [needs a majority](quorate_proto::reach), so a sound gateway costs no further round trip. Only after a rejection
 //! are all gateways asked how many nodes they reach. If none has a majority, the call goes to the best of them all the same, because
 //! operators must inspect and repair a cluster that is down.
-//!
-//! A gateway of 1.1.0 rejects nothing. So a health check travels beside each call, until the gateway is known to be newer.
 
 use std::{cmp::Reverse, time::Duration};
 
@@ -12,7 +10,7 @@ use futures_util::{FutureExt as _, StreamExt as _, stream::FuturesUnordered};
 use parking_lot::Mutex;
 use quorate_link::Env;
 
-use crate::{deadline::Deadline, gateways::Gateways, health};
+use crate::{gateways::Gateways, health};
 
 /// The longest wait for a silent gateway. A new connection and its first call take four round trips.
 const SURVEY_TIME_MAX: Duration = Duration::from_secs(4);
@@ -25,8 +23,6 @@ const CHOICE_KEPT: Duration = Duration::from_secs(5);
 pub(crate) struct Choice {
     /// The gateway that was chosen last, and the monotonic time until which that holds.
     chosen: Mutex<Option<(usize, Duration)>>,
-    /// The last gateway that has shown that it would reject a call.
-    newer: Mutex<Option<usize>>,
 }
 
 impl Choice {
@@ -34,30 +30,6 @@ impl Choice {
     pub(crate) fn needs_majority(&self, gateways: &Gateways, env: &Env) -> bool {
         let holds = |(index, until)| index == gateways.current().0 && env.monotonic() < until;
         gateways.count() > 1 && !self.chosen.lock().is_some_and(holds)
-    }
-
-    /// Leaves gateway `index` if it is of 1.1.0 and not ready, and another one is better. Returns whether it has.
-    pub(crate) async fn leave_old_gateway(
-        &self,
-        gateways: &Gateways,
-        index: usize,
-        deadline: Deadline,
-        env: &Env,
-    ) -> bool {
-        if !self.needs_majority(gateways, env) || *self.newer.lock() == Some(index) {
-            return false;
-        }
-        let asked = health::check(gateways.operator_link(index).channel.clone());
-        let Ok(Some(health)) = env.timeout(deadline.left(env), asked).await else {
-            return false;
-        };
-        if health.nodes_reached.is_some() {
-            *self.newer.lock() = Some(index);
-        } else if !health.has_majority {
-            self.make(gateways, index, deadline.left(env), env).await;
-            return gateways.current().0 != index;
-        }
-        false
     }
 
     /// Moves from gateway `index`, which has no majority, to the first that reports a majority, or else to the one that reaches

@@ -3,8 +3,6 @@
 //! The shape is what a terminal can check without a gateway, so that no slip is written for a mistyped number. The
 //! gateway checks again, and its result counts. Invariant: neither `Debug` nor an error shows any part of the number.
 
-use std::fmt;
-
 use quorate_proto::{
     card,
     id_scheme::{IdScheme, VOUCHER_CHARACTERS},
@@ -14,7 +12,8 @@ use quorate_proto::{
 use zeroize::Zeroizing;
 
 /// A national ID. Cannot be printed; wiped when dropped.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("NationalId {{ scheme: {scheme:?}, .. }}")]
 pub struct NationalId {
     scheme: String,
     number: Zeroizing<String>,
@@ -169,14 +168,6 @@ impl NationalId {
             IdFault::FutureDate => IdShapeError::FutureDate,
             IdFault::VoucherShape => IdShapeError::Voucher,
         })
-    }
-}
-
-impl fmt::Debug for NationalId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("NationalId")
-            .field("scheme", &self.scheme)
-            .finish_non_exhaustive()
     }
 }
 

@@ -8,13 +8,17 @@
 use std::time::Duration;
 
 use quorate_link::Staff;
-use quorate_proto::{ids::RequestId, v1};
+use quorate_proto::{
+    admin::{GatewayState, GetStatusRequest},
+    ids::RequestId,
+    v1,
+};
 use tonic::{Request, Streaming};
 
 use crate::{
     connection::Connection,
     deadline::Deadline,
-    error::{AdminError, Failed, WriteError},
+    error::{AdminError, Failed, Rejection, WriteError},
     pages::Pages,
     rpc::{self, AdminClient, FeedClient, Rpc, ServiceClient, WriteAnswer},
     session::timed,
@@ -61,7 +65,7 @@ impl Operator {
         method: impl for<'a> Rpc<'a, AdminClient, Message, Answer>,
         time_limit: Duration,
     ) -> Result<Answer, AdminError> {
-        let answer = self.unary(true, request, method, time_limit).await;
+        let answer = self.unary(request, method, time_limit).await;
         answer.map_err(Failed::into_admin)
     }
 
@@ -75,7 +79,7 @@ impl Operator {
         method: impl for<'a> Rpc<'a, AdminClient, Message, Answer>,
         time_limit: Duration,
     ) -> Result<Answer, AdminError> {
-        let answer = self.unary(false, request, method, time_limit).await;
+        let answer = self.unary(request, method, time_limit).await;
         answer.map_err(Failed::into_change)
     }
 
@@ -91,13 +95,10 @@ impl Operator {
     ) -> Result<Pages<Page, AdminError>, AdminError> {
         let env = self.connection.env();
         let deadline = Deadline::after(env, time_limit);
-        let open = || {
-            self.connection.call(deadline, |channel, left| {
-                rpc::first_page(&method, channel, self.request(request.clone(), left))
-            })
-        };
-        let opened = self.connection.past_old_gateway(true, deadline, open).await;
-        let opened = opened.map_err(Failed::into_admin)?;
+        let opened = self.connection.call(deadline, |channel, left| {
+            rpc::first_page(&method, channel, self.request(request.clone(), left))
+        });
+        let opened = opened.await.map_err(Failed::into_admin)?;
         Ok(Pages::new(
             opened,
             env.clone(),
@@ -117,7 +118,7 @@ impl Operator {
         method: impl for<'a> Rpc<'a, AdminClient, Message, Answer>,
         time_limit: Duration,
     ) -> Result<Answer, WriteError> {
-        let answer = self.unary(false, request, method, time_limit).await;
+        let answer = self.unary(request, method, time_limit).await;
         let answer = answer.map_err(|failed| failed.into_write(request_id))?;
         rpc::decided(request_id, answer)
     }
@@ -133,12 +134,36 @@ impl Operator {
     ) -> Result<v1::ReadFeedResponse, AdminError> {
         let cursor = cursor.to_owned();
         let answer = self.unary(
-            true,
             v1::ReadFeedRequest { cursor },
             FeedClient::read_feed,
             time_limit,
         );
         answer.await.map_err(Failed::into_admin)
+    }
+
+    /// Fails while a gateway of 1.2.0 runs. Call this before sending an own site, a next permit or a program's supplement, because such a
+    /// gateway would drop those fields without an error. All gateways count, since a retry or a load balancer may choose any of them.
+    ///
+    /// # Errors
+    /// See [`AdminError`].
+    pub async fn require_upgraded_gateways(&self, time_limit: Duration) -> Result<(), AdminError> {
+        let status = self.call(GetStatusRequest {}, AdminClient::get_status, time_limit);
+        let gateways = status.await?.gateways;
+        let mut running = gateways
+            .iter()
+            .filter(|gateway| !gateway.public && gateway.state() != GatewayState::Gone);
+        let Some(old) = running.find(|gateway| gateway.release.starts_with("1.")) else {
+            return Ok(());
+        };
+        let message = format!(
+            "gateway {} runs release {}, which would drop own sites and next permits: upgrade it first",
+            old.name, old.release
+        );
+        Err(AdminError::Rejected(Rejection {
+            reason: None,
+            message,
+            field: None,
+        }))
     }
 
     fn request<Message>(&self, message: Message, left: Duration) -> Request<Message> {
@@ -151,19 +176,13 @@ impl Operator {
 
     async fn unary<Client: ServiceClient, Message: Clone + Send + Sync, Answer: Send>(
         &self,
-        is_read: bool,
         request: Message,
         method: impl for<'a> Rpc<'a, Client, Message, Answer>,
         time_limit: Duration,
     ) -> Result<Answer, Failed> {
         let deadline = Deadline::after(self.connection.env(), time_limit);
-        let call = || {
-            self.connection.call(deadline, |channel, left| {
-                rpc::unary(&method, channel, self.request(request.clone(), left))
-            })
-        };
-        self.connection
-            .past_old_gateway(is_read, deadline, call)
-            .await
+        let call =
+            |channel, left| rpc::unary(&method, channel, self.request(request.clone(), left));
+        self.connection.call(deadline, call).await
     }
 }

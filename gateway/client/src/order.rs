@@ -113,16 +113,31 @@ impl Order {
         }
     }
 
-    pub(crate) fn to_check(&self) -> v1::CheckRequest {
-        let mut check = self.sale.to_check();
-        if !self.lines.is_empty() {
-            (check.product, check.quantity) = (String::new(), 0);
+    /// What a granted sale of this order has recorded. A program in the older form answers without lines, and grants the whole order.
+    #[must_use]
+    pub fn granted_by(&self, verdict: &v1::Verdict) -> Vec<SaleLine> {
+        if verdict.lines.is_empty() {
+            return self.all_lines();
         }
+        SaleLine::of_answer(&verdict.lines)
+    }
+
+    /// A plain order has no lines on the wire either, so that every program takes it.
+    pub(crate) fn to_check(&self) -> v1::CheckRequest {
+        let sale = &self.sale;
+        let whole = self.lines.is_empty().then_some(sale);
         v1::CheckRequest {
+            citizen: Some(sale.citizen.to_message()),
+            program: sale.program.to_string(),
+            product: text_of(whole.and_then(|sale| sale.product)),
+            quantity: whole.map_or(0, |sale| sale.quantity),
+            proxy: sale.proxy.as_ref().map(|proxy| v1::Proxy {
+                ground: proxy.ground.to_string(),
+                buyer: proxy.buyer.as_ref().map(NationalId::to_message),
+            }),
             lines: SaleLine::to_messages(&self.lines),
             or_less: self.or_less,
-            exception: self.exception.map_or_else(String::new, |id| id.to_string()),
-            ..check
+            exception: text_of(self.exception),
         }
     }
 
@@ -183,11 +198,27 @@ impl SaleLine {
         lines.iter().filter_map(read).collect()
     }
 
+    /// The lines of a slip, a purchase or any other stored sale. Under a program in the older form, a sale has no `lines`, and its
+    /// `product` and `quantity` become the only one.
+    #[must_use]
+    pub fn of_sale(lines: &[v1::Line], product: &str, quantity: u32) -> Vec<Self> {
+        if lines.is_empty() {
+            return vec![Self::new(product.parse().ok(), Amount::whole(quantity))];
+        }
+        Self::of_messages(lines)
+    }
+
+    /// The lines of a purchase; see [`SaleLine::of_sale`].
+    #[must_use]
+    pub fn of_purchase(purchase: &v1::Purchase) -> Vec<Self> {
+        Self::of_sale(&purchase.lines, &purchase.product, purchase.quantity)
+    }
+
     /// The line as the contract has it.
     #[must_use]
     pub fn to_message(self) -> v1::Line {
         v1::Line {
-            product: self.product.map_or_else(String::new, |id| id.to_string()),
+            product: text_of(self.product),
             quantity: self.quantity.to_string(),
         }
     }
@@ -197,4 +228,9 @@ impl SaleLine {
     pub fn to_messages(lines: &[Self]) -> Vec<v1::Line> {
         lines.iter().map(|line| line.to_message()).collect()
     }
+}
+
+/// An optional id as a field of a message.
+pub(crate) fn text_of(id: Option<impl ToString>) -> String {
+    id.map(|id| id.to_string()).unwrap_or_default()
 }

@@ -4,15 +4,14 @@
 //! Without the key, a request id reveals nothing of the ID on its line. When the key changes, earlier sales keep the
 //! previous one.
 
-use std::fmt;
-
 use quorate_proto::{ids::RequestId, time::unix_ms, v1::OpenSessionResponse};
 use zeroize::Zeroizing;
 
 use crate::device_key::derived_request_id;
 
 /// Derives the request ids of the lines of paper lists. Never printed; wiped when dropped.
-#[derive(Clone)]
+#[derive(Clone, derive_more::Debug)]
+#[debug("PaperListKey {{ .. }}")]
 pub struct PaperListKey {
     current: Zeroizing<[u8; 32]>,
     /// For sales before this time, Unix milliseconds.
@@ -48,12 +47,6 @@ impl PaperListKey {
             _ => &self.current,
         };
         derived_request_id(key, parts)
-    }
-}
-
-impl fmt::Debug for PaperListKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("PaperListKey").finish_non_exhaustive()
     }
 }
 

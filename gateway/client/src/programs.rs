@@ -14,6 +14,7 @@ use crate::{
     error::{MalformedAnswer, ReadError, Rejection},
     national_id::NationalId,
     rpc::RationClient,
+    sale::SaleRequest,
     terminal::Terminal,
 };
 
@@ -43,6 +44,22 @@ impl Terminal {
         NationalId::for_program(typed, &self.defaults().id_scheme, summary.as_ref())
     }
 
+    /// A sale of the first product of [its program](Terminal::program), to the person with this number as it was typed or
+    /// scanned. Nothing is checked or recorded yet.
+    ///
+    /// # Errors
+    /// Those of [`Terminal::program`].
+    pub async fn sale(
+        &self,
+        number: &str,
+        quantity: u32,
+        time_limit: Duration,
+    ) -> Result<SaleRequest, ReadError> {
+        let program = self.program(time_limit).await?;
+        let citizen = self.id_for(number, program);
+        Ok(SaleRequest::new(citizen, program, quantity))
+    }
+
     /// One of the [programs](Terminal::programs) from the last login.
     #[must_use]
     pub fn known_program(&self, program: ProgramId) -> Option<v1::ProgramSummary> {
@@ -69,22 +86,20 @@ impl Terminal {
     /// The first login failed, or the cluster has no such program.
     pub async fn product(&self, time_limit: Duration) -> Result<ProductId, ReadError> {
         let program = self.summary(self.defaults().program, time_limit).await?;
-        // A program that lists no products has one with its own id.
-        let id = program.products.first().map_or(&program.id, |it| &it.id);
-        let product = id.parse();
+        let product = program.products[0].id.parse();
         product.map_err(|_| ReadError::Malformed(MalformedAnswer("an invalid product id")))
     }
 
-    /// The programs from the last login, the default first. Empty before the first login.
+    /// The programs from the last login, the default first. Each has at least one product. Empty before the first login.
     #[must_use]
     pub fn programs(&self) -> Vec<v1::ProgramSummary> {
-        self.sessions().programs()
+        self.sessions().last_login().programs.clone()
     }
 
     /// A program's rules for this site, day by day for two weeks, to apply without a connection.
     ///
     /// # Errors
-    /// See [`ReadError`]. A gateway of an earlier release rejects the call without a reason.
+    /// See [`ReadError`].
     pub async fn rules(
         &self,
         program: ProgramId,
@@ -114,11 +129,7 @@ impl Terminal {
                 Some(id) => format!("there is no program \"{id}\""),
                 None => "the cluster has no program yet".to_owned(),
             };
-            ReadError::Rejected(Rejection {
-                reason: Some(ErrorReason::UnknownProgram),
-                message,
-                field: None,
-            })
+            ReadError::Rejected(Rejection::new(ErrorReason::UnknownProgram, message))
         })
     }
 }

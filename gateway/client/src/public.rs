@@ -1,24 +1,21 @@
 //! A reader of the public stock: plain HTTP/1.1 to a gateway's public listener, as any app uses it.
 //!
-//! State owned: one connection for each [`PublicReader`], opened when first needed and again after a failure.
 //! Invariant: no answer larger than [`ANSWER_BYTES_MAX`] is kept. Failed requests are not retried: readers
 //! of public data poll anyway.
 
 mod events;
 
-use std::{io, time::Duration};
+use std::{error::Error, time::Duration};
 
-use bytes::{Bytes, BytesMut};
-use http::{Method, Request, StatusCode, header};
-use http_body_util::{BodyExt as _, Empty};
-use hyper::{
-    body::Incoming,
-    client::conn::http1::{self, SendRequest},
+use bytes::Bytes;
+use http::{Method, Request, Response, StatusCode};
+use http_body_util::{BodyExt as _, Empty, Limited};
+use hyper::body::Incoming;
+use hyper_util::{
+    client::legacy::{self, Client, connect::HttpConnector},
+    rt::TokioExecutor,
 };
-use hyper_util::rt::TokioIo;
 use quorate_link::Env;
-use thiserror::Error;
-use tokio::net::TcpStream;
 
 pub use events::{Event, EventParser};
 
@@ -26,33 +23,25 @@ pub use events::{Event, EventParser};
 const ANSWER_BYTES_MAX: usize = 16 << 20;
 
 /// Why a public request failed.
-#[derive(Debug, Error)]
+#[derive(Debug, thiserror::Error)]
 pub enum PublicError {
-    /// Nothing listens at the address, or the name cannot be resolved.
-    #[error("cannot connect to {address}")]
-    Connect {
+    /// Nothing listens at the address, the name cannot be resolved, or the connection broke before the answer began.
+    #[error("no answer from {address}")]
+    Request {
         /// `host:port`.
         address: String,
-        /// The system's error.
-        source: io::Error,
+        /// The client's error.
+        source: legacy::Error,
     },
-    /// The address or path is invalid.
-    #[error("{path:?} is not a valid path")]
-    Path {
-        /// As it was given.
-        path: String,
-        /// What is wrong with it.
-        source: http::Error,
-    },
-    /// The connection broke before the answer was complete.
-    #[error("the connection broke")]
-    Broken(#[source] hyper::Error),
+    /// The address, the path or a header is invalid.
+    #[error("the address or the path is not valid")]
+    Invalid(#[from] http::Error),
+    /// The answer broke off, or is larger than any that the interface returns.
+    #[error("the answer is incomplete")]
+    Incomplete(#[source] Box<dyn Error + Send + Sync>),
     /// No answer within the time limit.
     #[error("no answer in time")]
     Late,
-    /// The answer is larger than any that the interface returns.
-    #[error("the answer is larger than {ANSWER_BYTES_MAX} bytes")]
-    TooLarge,
 }
 
 /// A public answer.
@@ -66,11 +55,11 @@ pub struct PublicAnswer {
     pub body: Bytes,
 }
 
-/// A client of one public listener, over one connection that it keeps.
+/// A client of one public listener, which keeps its connection between requests.
 pub struct PublicReader {
     address: String,
     env: Env,
-    connection: Option<SendRequest<Empty<Bytes>>>,
+    client: Client<HttpConnector, Empty<Bytes>>,
 }
 
 /// An open stream of server-sent events.
@@ -82,11 +71,12 @@ pub struct Events {
 impl PublicReader {
     /// Of the listener at `host:port`.
     #[must_use]
-    pub const fn new(address: String, env: Env) -> Self {
+    pub fn new(address: String, env: Env) -> Self {
+        let client = Client::builder(TokioExecutor::new()).build_http();
         Self {
             address,
             env,
-            connection: None,
+            client,
         }
     }
 
@@ -113,32 +103,16 @@ impl PublicReader {
         headers: &[(&str, &str)],
         time_limit: Duration,
     ) -> Result<PublicAnswer, PublicError> {
-        let env = self.env.clone();
-        let asked = env.timeout(time_limit, async {
-            let response = self.send(method, path, headers).await?;
-            let (parts, mut body) = response.into_parts();
-            let mut whole = BytesMut::new();
-            while let Some(frame) = body.frame().await {
-                let frame = frame.map_err(PublicError::Broken)?;
-                if let Some(data) = frame.data_ref() {
-                    if whole.len() + data.len() > ANSWER_BYTES_MAX {
-                        return Err(PublicError::TooLarge);
-                    }
-                    whole.extend_from_slice(data);
-                }
-            }
+        let asked = self.env.timeout(time_limit, async {
+            let (head, body) = self.send(method, path, headers).await?.into_parts();
+            let body = Limited::new(body, ANSWER_BYTES_MAX).collect().await;
             Ok(PublicAnswer {
-                status: parts.status,
-                headers: parts.headers,
-                body: whole.freeze(),
+                status: head.status,
+                headers: head.headers,
+                body: body.map_err(PublicError::Incomplete)?.to_bytes(),
             })
         });
-        let answer = asked.await.unwrap_or(Err(PublicError::Late));
-        if answer.is_err() {
-            // The rest of this answer must not be taken for the next one.
-            self.connection = None;
-        }
-        answer
+        asked.await.unwrap_or(Err(PublicError::Late))
     }
 
     /// Opens a stream of server-sent events over a connection of its own, continuing after `last_event_id` if that is
@@ -152,10 +126,9 @@ impl PublicReader {
         last_event_id: Option<&str>,
         time_limit: Duration,
     ) -> Result<Events, PublicError> {
-        let mut reader = Self::new(self.address.clone(), self.env.clone());
         let mut headers = vec![("accept", "text/event-stream")];
         headers.extend(last_event_id.map(|id| ("last-event-id", id)));
-        let asked = reader.send(Method::GET, path, &headers);
+        let asked = self.send(Method::GET, path, &headers);
         let response = self.env.timeout(time_limit, asked).await;
         Ok(Events {
             body: response.map_err(|_| PublicError::Late)??.into_body(),
@@ -164,48 +137,22 @@ impl PublicReader {
     }
 
     async fn send(
-        &mut self,
+        &self,
         method: Method,
         path: &str,
         headers: &[(&str, &str)],
-    ) -> Result<http::Response<Incoming>, PublicError> {
+    ) -> Result<Response<Incoming>, PublicError> {
         let mut request = Request::builder()
             .method(method)
-            .uri(path)
-            .header(header::HOST, &self.address);
+            .uri(format!("http://{}{path}", self.address));
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
-        let request = request.body(Empty::new());
-        let request = request.map_err(|source| PublicError::Path {
-            path: path.to_owned(),
-            source,
-        })?;
-        let mut connection = match self.connection.take() {
-            Some(connection) if !connection.is_closed() => connection,
-            _ => self.connect().await?,
-        };
-        connection.ready().await.map_err(PublicError::Broken)?;
-        let answer = connection.send_request(request).await;
-        let answer = answer.map_err(PublicError::Broken)?;
-        self.connection = Some(connection);
-        Ok(answer)
-    }
-
-    async fn connect(&self) -> Result<SendRequest<Empty<Bytes>>, PublicError> {
-        let failed = |source| PublicError::Connect {
+        let answer = self.client.request(request.body(Empty::new())?).await;
+        answer.map_err(|source| PublicError::Request {
             address: self.address.clone(),
             source,
-        };
-        let stream = TcpStream::connect(&self.address).await.map_err(failed)?;
-        stream.set_nodelay(true).map_err(failed)?;
-        let opened = http1::handshake(TokioIo::new(stream)).await;
-        let (sender, connection) = opened.map_err(PublicError::Broken)?;
-        self.env.spawn("public-reader", async move {
-            // The pending request returns the same error.
-            let _error = connection.await;
-        });
-        Ok(sender)
+        })
     }
 }
 
@@ -222,7 +169,8 @@ impl Events {
             let Some(frame) = self.body.frame().await else {
                 return Ok(None);
             };
-            if let Some(data) = frame.map_err(PublicError::Broken)?.data_ref() {
+            let frame = frame.map_err(|error| PublicError::Incomplete(error.into()))?;
+            if let Some(data) = frame.data_ref() {
                 self.parser.push(data);
             }
         }

@@ -11,7 +11,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Status, Streaming};
 
 use crate::{
-    deadline::Deadline,
+    deadline::{Deadline, in_time},
     error::{AdminError, Failed},
     operator::Operator,
     outcome::Attempt,
@@ -94,7 +94,8 @@ impl Restore {
 
     async fn answer(&mut self) -> Result<(), AdminError> {
         let answer = self.answers.message();
-        match in_time(&self.env, self.step_time_limit, answer).await? {
+        let answer = in_time(&self.env, self.step_time_limit, answer).await;
+        match answer.map_err(|status| failed(&status))? {
             Some(RestoreBackupResponse {}) => {
                 self.unanswered -= 1;
                 Ok(())
@@ -102,16 +103,6 @@ impl Restore {
             None => Err(failed(&Status::unavailable("the stream ended early"))),
         }
     }
-}
-
-async fn in_time<T>(
-    env: &Env,
-    limit: Duration,
-    answer: impl Future<Output = Result<T, Status>>,
-) -> Result<T, AdminError> {
-    let answered = env.timeout(limit, answer).await;
-    let answered = answered.unwrap_or_else(|_| Err(Status::unavailable("no answer in time")));
-    answered.map_err(|status| failed(&status))
 }
 
 fn failed(status: &Status) -> AdminError {

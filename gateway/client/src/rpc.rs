@@ -37,29 +37,16 @@ impl ServiceClient for AdminClient {
     }
 }
 
-impl ServiceClient for FeedClient {
-    fn over(channel: Channel) -> Self {
-        Self::new(channel)
-    }
+macro_rules! with_default_limits {
+    ($($client:ty),*) => {$(
+        impl ServiceClient for $client {
+            fn over(channel: Channel) -> Self {
+                Self::new(channel)
+            }
+        }
+    )*};
 }
-
-impl ServiceClient for RationClient {
-    fn over(channel: Channel) -> Self {
-        Self::new(channel)
-    }
-}
-
-impl ServiceClient for SessionsClient {
-    fn over(channel: Channel) -> Self {
-        Self::new(channel)
-    }
-}
-
-impl ServiceClient for StockClient {
-    fn over(channel: Channel) -> Self {
-        Self::new(channel)
-    }
-}
+with_default_limits!(FeedClient, RationClient, SessionsClient, StockClient);
 
 /// A method of a generated client, such as `AdminClient::get_status`.
 pub trait Rpc<'a, Client: 'a, Message, Answer>: Send + Sync {

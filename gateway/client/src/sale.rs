@@ -1,18 +1,14 @@
-//! The sale that a caller asks for, and the messages that carry it.
-//!
-//! [`sale_message`] fills the fields that a check, a record and a slip share. [`SaleRequest`] is the older form of an
-//! [`Order`](crate::Order).
+//! The holder, the program and the proxy of a sale, with a whole quantity of one product.
 
 use quorate_proto::{
     ids::{GroundId, ProductId, ProgramId, RequestId},
     national_id::IdFault,
     status::ErrorReason,
-    v1,
 };
 
 use crate::{error::Rejection, national_id::NationalId};
 
-/// A sale to check, to record, or to write on a slip.
+/// A sale to check, to record, or to write on a slip. It converts into a [plain](crate::Order::is_plain) order.
 #[derive(Clone, Debug)]
 pub struct SaleRequest {
     /// The person whose ration is charged.
@@ -47,21 +43,6 @@ pub struct RecordedSale {
     pub request_id: RequestId,
 }
 
-/// A message with the fields that all messages of a sale share, and those given.
-macro_rules! sale_message {
-    ($message:ident, $sale:expr, $($field:ident: $value:expr),* $(,)?) => {{
-        let sale: &$crate::sale::SaleRequest = $sale;
-        quorate_proto::v1::$message {
-            program: sale.program.to_string(),
-            product: sale.product.map_or_else(String::new, |id| id.to_string()),
-            quantity: sale.quantity,
-            $($field: $value,)*
-            ..Default::default()
-        }
-    }};
-}
-pub(crate) use sale_message;
-
 impl SaleRequest {
     /// A sale of the program's first product to the person at the counter.
     #[must_use]
@@ -88,30 +69,7 @@ impl SaleRequest {
         } else {
             return Ok(());
         };
-        Err(Rejection {
-            reason: Some(ErrorReason::InvalidCitizenId),
-            message: format!("{whose}{}", IdFault::CheckDigit),
-            field: Some(field.to_owned()),
-        })
-    }
-
-    pub(crate) fn to_check(&self) -> v1::CheckRequest {
-        sale_message!(CheckRequest, self, citizen: Some(self.citizen.to_message()), proxy: self.proxy())
-    }
-
-    pub(crate) fn to_record(&self, request_id: RequestId) -> v1::RecordRequest {
-        sale_message!(
-            RecordRequest, self,
-            request_id: request_id.to_string(),
-            citizen: Some(self.citizen.to_message()),
-            proxy: self.proxy(),
-        )
-    }
-
-    fn proxy(&self) -> Option<v1::Proxy> {
-        self.proxy.as_ref().map(|proxy| v1::Proxy {
-            ground: proxy.ground.to_string(),
-            buyer: proxy.buyer.as_ref().map(NationalId::to_message),
-        })
+        let message = format!("{whose}{}", IdFault::CheckDigit);
+        Err(Rejection::new(ErrorReason::InvalidCitizenId, message).of_field(field))
     }
 }

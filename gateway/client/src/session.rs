@@ -8,7 +8,7 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::{FutureExt as _, future::BoxFuture};
-use parking_lot::RwLock;
+use parking_lot::{RwLock, RwLockReadGuard};
 use quorate_link::{Env, SealingKey};
 use quorate_proto::{
     admin,
@@ -79,19 +79,21 @@ impl Session {
     }
 }
 
+/// What the last login has published.
+#[derive(Default)]
+pub(crate) struct Login {
+    pub(crate) sealing_key: Option<SealingKey>,
+    pub(crate) paper_list_key: Option<PaperListKey>,
+    /// The default program first.
+    pub(crate) programs: Vec<v1::ProgramSummary>,
+    pub(crate) card_keys: Vec<[u8; 32]>,
+    pub(crate) is_trial: bool,
+}
+
 pub(crate) struct SessionKeeper {
     identity: TerminalIdentity,
     current: RwLock<Option<Arc<Session>>>,
-    /// The gateways' key for slips, from the last login.
-    sealing: RwLock<Option<SealingKey>>,
-    /// The site's key for paper lists, from the last login.
-    paper_lists: RwLock<Option<PaperListKey>>,
-    /// From the last login.
-    programs: RwLock<Vec<v1::ProgramSummary>>,
-    /// From the last login.
-    card_keys: RwLock<Vec<[u8; 32]>>,
-    /// From the last login.
-    is_trial: RwLock<bool>,
+    last_login: RwLock<Login>,
     history: RwLock<KnownHistory>,
     /// Monotonic time at which the history must be asked for again.
     history_due_at: RwLock<Duration>,
@@ -116,11 +118,7 @@ impl SessionKeeper {
         Self {
             identity,
             current: RwLock::new(None),
-            sealing: RwLock::new(None),
-            paper_lists: RwLock::new(None),
-            programs: RwLock::default(),
-            card_keys: RwLock::default(),
-            is_trial: RwLock::default(),
+            last_login: RwLock::default(),
             history: RwLock::default(),
             history_due_at: RwLock::default(),
             login: Arc::default(),
@@ -131,28 +129,8 @@ impl SessionKeeper {
         &self.identity
     }
 
-    /// The gateways' key for slips, from the last login.
-    pub(crate) fn sealing_key(&self) -> Option<SealingKey> {
-        self.sealing.read().clone()
-    }
-
-    /// The site's key for paper lists, from the last login.
-    pub(crate) fn paper_list_key(&self) -> Option<PaperListKey> {
-        self.paper_lists.read().clone()
-    }
-
-    /// The programs, from the last login.
-    pub(crate) fn programs(&self) -> Vec<v1::ProgramSummary> {
-        self.programs.read().clone()
-    }
-
-    /// The keys that check cards, from the last login.
-    pub(crate) fn card_keys(&self) -> Vec<[u8; 32]> {
-        self.card_keys.read().clone()
-    }
-
-    pub(crate) fn is_trial(&self) -> bool {
-        *self.is_trial.read()
+    pub(crate) fn last_login(&self) -> RwLockReadGuard<'_, Login> {
+        self.last_login.read()
     }
 
     pub(crate) fn history(&self) -> KnownHistory {
@@ -203,7 +181,7 @@ impl SessionKeeper {
     /// Forgets the session and its programs, so that the next call logs in.
     pub(crate) fn forget_login(&self) {
         *self.current.write() = None;
-        self.programs.write().clear();
+        self.last_login.write().programs.clear();
     }
 
     /// Whether a session is open and need not be renewed yet.
@@ -386,20 +364,18 @@ impl SessionKeeper {
             })
             .await
             .map_err(Failed::into_session)?;
-        if let Some(key) = sealing_key(answer.sealing_key.as_ref()) {
-            *self.sealing.write() = Some(key);
-        }
-        if let Some(key) = PaperListKey::of_session(&answer) {
-            *self.paper_lists.write() = Some(key);
-        }
         if let Ok(id) = HistoryId::parse(&answer.history_id) {
             self.history.write().id = Some(id);
         }
         let keys = answer.card_keys.iter();
         let keys = keys.filter_map(|key| <[u8; 32]>::try_from(&key[..]).ok());
-        *self.card_keys.write() = keys.collect();
-        *self.is_trial.write() = answer.trial;
-        *self.programs.write() = answer.programs.clone();
+        *self.last_login.write() = Login {
+            sealing_key: sealing_key(answer.sealing_key.as_ref()),
+            paper_list_key: PaperListKey::of_session(&answer),
+            programs: answer.programs.iter().map(with_products).collect(),
+            card_keys: keys.collect(),
+            is_trial: answer.trial,
+        };
         accept(answer, connection.env()).map_err(SessionError::Malformed)
     }
 
@@ -443,6 +419,22 @@ fn accept(answer: v1::OpenSessionResponse, env: &Env) -> Result<Session, Malform
         renew_at: now + used_for(lifetime),
         ends_at: now + lifetime.max(USED_AT_LEAST),
     })
+}
+
+/// Gives a program in the older form the products that any other has: at least one, each with its weight.
+fn with_products(program: &v1::ProgramSummary) -> v1::ProgramSummary {
+    let mut program = program.clone();
+    if program.products.is_empty() {
+        program.products.push_mut(v1::ProductSummary::default()).id = program.id.clone();
+    }
+    for product in program
+        .products
+        .iter_mut()
+        .filter(|product| product.weight.is_empty())
+    {
+        product.weight = "1".to_owned();
+    }
+    program
 }
 
 /// `None`: the gateway published no key, or one of another length.

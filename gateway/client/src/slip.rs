@@ -3,13 +3,10 @@
 //! Invariants: a [`SignedSlip`] holds the ID in sealed form only; decoding returns exactly the slip that was encoded,
 //! so that every upload sends the same bytes.
 
-use std::fmt;
-
 use prost::Message as _;
 use quorate_link::{Env, SealError, SealingKey};
 use quorate_proto::{
     ids::{GroundId, ProgramId, RequestId},
-    quantity::Amount,
     slip::signed_bytes,
     time::timestamp,
     v1,
@@ -17,8 +14,8 @@ use quorate_proto::{
 use thiserror::Error;
 
 use crate::{
-    order::SaleLine,
-    sale::{SaleRequest, sale_message},
+    order::{SaleLine, text_of},
+    sale::SaleRequest,
     session::TerminalIdentity,
 };
 
@@ -38,7 +35,8 @@ pub struct PaperSale {
 }
 
 /// A slip that can be uploaded. Holds no ID in the clear.
-#[derive(Clone, PartialEq)]
+#[derive(Clone, PartialEq, derive_more::Debug)]
+#[debug("SignedSlip {{ sequence: {}, request_id: {request_id}, .. }}", slip.sequence)]
 pub struct SignedSlip {
     slip: v1::Slip,
     request_id: RequestId,
@@ -66,23 +64,23 @@ impl SignedSlip {
         let PaperSale {
             request_id, sale, ..
         } = paper;
-        let citizen = &sale.citizen;
-        let sealed = key.seal(citizen.scheme(), citizen.number(), *request_id, env)?;
-        let ground = sale.proxy.as_ref().map(|proxy| proxy.ground.to_string());
-        let slip = sale_message!(
-            Slip, sale,
+        let citizen = sale.citizen.sealed(key, *request_id, env)?;
+        let slip = v1::Slip {
+            product: text_of(sale.product),
+            quantity: sale.quantity,
+            proxy_ground: text_of(sale.proxy.as_ref().map(|proxy| proxy.ground)),
+            answered_at: paper.answered_at_ms.map(timestamp),
+            exception: text_of(exception),
             site_code: by.site.to_string(),
             device_id: by.device.to_string(),
             sequence: paper.sequence,
             request_id: request_id.to_string(),
+            program: sale.program.to_string(),
             sold_at: Some(timestamp(paper.sold_at_ms)),
-            proxy_ground: ground.unwrap_or_default(),
-            sealing_key_id: key.id().to_owned(),
-            sealed_citizen: sealed.into(),
-            signature: bytes::Bytes::new(),
-            answered_at: paper.answered_at_ms.map(timestamp),
-            exception: exception.map_or_else(String::new, |id| id.to_string()),
-        );
+            sealing_key_id: citizen.sealing_key_id,
+            sealed_citizen: citizen.sealed,
+            ..v1::Slip::default()
+        };
         let request_id = *request_id;
         Ok(Self { slip, request_id }.with_lines(lines, by))
     }
@@ -117,7 +115,7 @@ impl SignedSlip {
     /// The same sale with these lines, signed anew. A slip that a gateway may have seen must not be changed.
     #[must_use]
     pub fn with_lines(mut self, lines: &[SaleLine], by: &TerminalIdentity) -> Self {
-        // A gateway of an earlier release would reject a slip without a quantity for good.
+        // The contract requires the product and the quantity to repeat the first line.
         if let Some(first) = lines.first() {
             self.slip.product = first.to_message().product;
             self.slip.quantity = first.quantity.whole_up();
@@ -130,14 +128,16 @@ impl SignedSlip {
     /// What was handed over: its lines, or else its product and quantity as one line.
     #[must_use]
     pub fn lines(&self) -> Vec<SaleLine> {
-        let slip = &self.slip;
-        if slip.lines.is_empty() {
-            return vec![SaleLine::new(
-                slip.product.parse().ok(),
-                Amount::whole(slip.quantity),
-            )];
+        SaleLine::of_sale(&self.slip.lines, &self.slip.product, self.slip.quantity)
+    }
+
+    /// The ID, as a void or a settlement of this sale names it.
+    #[must_use]
+    pub fn sealed_citizen(&self) -> v1::SealedCitizen {
+        v1::SealedCitizen {
+            sealing_key_id: self.slip.sealing_key_id.clone(),
+            sealed: self.slip.sealed_citizen.clone(),
         }
-        SaleLine::of_messages(&slip.lines)
     }
 
     /// The same sale at another time, signed anew: the clock was wrong when the slip was written, and somebody knows better.
@@ -182,15 +182,6 @@ impl SignedSlip {
     }
 }
 
-impl fmt::Debug for SignedSlip {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("SignedSlip")
-            .field("sequence", &self.slip.sequence)
-            .field("request_id", &self.request_id)
-            .finish_non_exhaustive()
-    }
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
@@ -217,7 +208,8 @@ mod tests {
             answered_at_ms: Some(7),
             sale: SaleRequest::new(citizen, ProgramId::parse("mask").unwrap(), 2),
         };
-        let slip = SignedSlip::write(&paper, &identity, secret.public(), &env).unwrap();
+        let slip =
+            SignedSlip::write_lines(&paper, &[], None, &identity, secret.public(), &env).unwrap();
         let bytes = slip.to_bytes();
         assert!(!bytes.windows(6).any(|bytes| bytes == b"900101"));
         assert_eq!(SignedSlip::from_bytes(&bytes).unwrap(), slip);

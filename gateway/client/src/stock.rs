@@ -1,7 +1,7 @@
 //! The stock of a terminal's site.
 //!
 //! Every change names its product, because a gateway would otherwise take one of the default program. The caller keeps the
-//! request id of a change until it knows the outcome.
+//! request id of a change until it knows the outcome. A quantity is an integer, an `Amount` or a [`StockQuantity`].
 
 use std::time::Duration;
 
@@ -12,7 +12,9 @@ use quorate_proto::{
 
 use crate::{
     error::{ReadError, WriteError},
+    order::text_of,
     rpc::StockClient,
+    stock_quantity::StockQuantity,
     terminal::Terminal,
 };
 
@@ -36,10 +38,9 @@ impl Terminal {
         date: Option<jiff::civil::Date>,
         time_limit: Duration,
     ) -> Result<Vec<v1::SiteSale>, ReadError> {
-        let program = self.defaults().program;
         let request = v1::ListSiteSalesRequest {
-            date: date.map_or_else(String::new, |date| date.to_string()),
-            program: program.map_or_else(String::new, |id| id.to_string()),
+            date: text_of(date),
+            program: text_of(self.defaults().program),
         };
         let pages = self.pages(request, StockClient::list_site_sales, time_limit);
         let (mut pages, mut sales) = (pages.await?, Vec::new());
@@ -71,14 +72,15 @@ impl Terminal {
         &self,
         request_id: RequestId,
         product: ProductId,
-        quantity: u32,
+        quantity: impl Into<StockQuantity>,
         time_limit: Duration,
     ) -> Result<v1::StockResponse, WriteError> {
+        let (quantity, decimal_quantity) = quantity.into().fields();
         let request = v1::ReceiveStockRequest {
             request_id: request_id.to_string(),
             product: product.to_string(),
             quantity,
-            ..Default::default()
+            decimal_quantity,
         };
         self.write(request_id, request, StockClient::receive_stock, time_limit)
             .await
@@ -92,18 +94,19 @@ impl Terminal {
         &self,
         request_id: RequestId,
         product: ProductId,
-        delta: i32,
+        delta: impl Into<StockQuantity>,
         reason: v1::AdjustmentReason,
         note: &str,
         time_limit: Duration,
     ) -> Result<v1::StockResponse, WriteError> {
+        let (delta, decimal_delta) = delta.into().fields();
         let request = v1::AdjustStockRequest {
             request_id: request_id.to_string(),
             product: product.to_string(),
             delta,
             reason: reason.into(),
             note: note.to_owned(),
-            ..Default::default()
+            decimal_delta,
         };
         self.write(request_id, request, StockClient::adjust_stock, time_limit)
             .await
@@ -117,14 +120,15 @@ impl Terminal {
         &self,
         request_id: RequestId,
         product: ProductId,
-        held: u32,
+        held: impl Into<StockQuantity>,
         time_limit: Duration,
     ) -> Result<v1::StockResponse, WriteError> {
+        let (held, decimal_held) = held.into().fields();
         let request = v1::SetHeldRequest {
             request_id: request_id.to_string(),
             product: product.to_string(),
             held,
-            ..Default::default()
+            decimal_held,
         };
         self.write(request_id, request, StockClient::set_held, time_limit)
             .await
@@ -138,14 +142,15 @@ impl Terminal {
         &self,
         request_id: RequestId,
         product: ProductId,
-        delta: i32,
+        delta: impl Into<StockQuantity>,
         time_limit: Duration,
     ) -> Result<v1::StockResponse, WriteError> {
+        let (delta, decimal_delta) = delta.into().fields();
         let request = v1::ChangeHeldRequest {
             request_id: request_id.to_string(),
             product: product.to_string(),
             delta,
-            ..Default::default()
+            decimal_delta,
         };
         self.write(request_id, request, StockClient::change_held, time_limit)
             .await

@@ -66,9 +66,8 @@ impl Terminal {
     pub fn over(&self, connection: Connection) -> Self {
         Self {
             connection: connection.for_terminal(),
-            sessions: self.sessions.clone(),
             turn: Arc::default(),
-            defaults: self.defaults.clone(),
+            ..self.clone()
         }
     }
 
@@ -126,25 +125,25 @@ impl Terminal {
     /// The key to which slips are sealed, from the last login.
     #[must_use]
     pub fn sealing_key(&self) -> Option<SealingKey> {
-        self.sessions.sealing_key()
+        self.sessions.last_login().sealing_key.clone()
     }
 
     /// The key from which all terminals of the site derive the request ids of a paper list, from the last login.
     #[must_use]
     pub fn paper_list_key(&self) -> Option<PaperListKey> {
-        self.sessions.paper_list_key()
+        self.sessions.last_login().paper_list_key.clone()
     }
 
     /// The public keys that check the signatures of cards, from the last login.
     #[must_use]
     pub fn card_keys(&self) -> Vec<[u8; 32]> {
-        self.sessions.card_keys()
+        self.sessions.last_login().card_keys.clone()
     }
 
     /// Whether the last login said that the cluster is a trial, whose sales are not real.
     #[must_use]
     pub fn is_in_trial(&self) -> bool {
-        self.sessions.is_trial()
+        self.sessions.last_login().is_trial
     }
 
     /// Opens a session, if none is open.
@@ -174,27 +173,27 @@ impl Terminal {
         order: &Order,
         time_limit: Duration,
     ) -> BoxFuture<'_, Result<v1::Verdict, ReadError>> {
-        self.send_check(order.to_check(), time_limit)
-    }
-
-    pub(crate) fn send_check(
-        &self,
-        request: v1::CheckRequest,
-        time_limit: Duration,
-    ) -> BoxFuture<'_, Result<v1::Verdict, ReadError>> {
+        let request = order.to_check();
         // Boxed, so that it is compiled once, and optimised whatever the caller's settings are.
         Box::pin(async move {
             let time_left = self.turn.wait_for_customer(time_limit, self.env()).await;
-            let answer = self
-                .read(
-                    request,
-                    RationClient::check,
-                    time_left.map_err(Failed::into_read)?,
-                )
-                .await;
-            let verdict = answer?.verdict.filter(v1::Verdict::is_decided);
+            let time_left = time_left.map_err(Failed::into_read)?;
+            let answer = self.read(request, RationClient::check, time_left).await?;
+            let verdict = answer.verdict.filter(v1::Verdict::is_decided);
             verdict.ok_or(ReadError::Malformed(MalformedAnswer("no decision")))
         })
+    }
+
+    /// [`Terminal::check_order`] for a whole quantity of one product.
+    ///
+    /// # Errors
+    /// See [`ReadError`]; a denial is an answer.
+    pub fn check(
+        &self,
+        sale: &SaleRequest,
+        time_limit: Duration,
+    ) -> BoxFuture<'_, Result<v1::Verdict, ReadError>> {
+        self.check_order(&sale.clone().into(), time_limit)
     }
 
     /// Decides and records a sale. The caller keeps `request_id` until it knows the outcome. With `or_less`,
@@ -209,17 +208,7 @@ impl Terminal {
         time_limit: Duration,
     ) -> BoxFuture<'_, Result<v1::RecordResponse, WriteError>> {
         let request = order.to_record(request_id);
-        self.send_record(request_id, &order.sale, request, time_limit)
-    }
-
-    pub(crate) fn send_record(
-        &self,
-        request_id: RequestId,
-        sale: &SaleRequest,
-        request: v1::RecordRequest,
-        time_limit: Duration,
-    ) -> BoxFuture<'_, Result<v1::RecordResponse, WriteError>> {
-        let checked = sale.require_check_digits();
+        let checked = order.sale.require_check_digits();
         Box::pin(async move {
             checked.map_err(WriteError::Rejected)?;
             let time_left = self.turn.wait_for_customer(time_limit, self.env()).await;
@@ -238,6 +227,19 @@ impl Terminal {
             }
             Ok(answer)
         })
+    }
+
+    /// [`Terminal::record_order`] for a whole quantity of one product.
+    ///
+    /// # Errors
+    /// See [`WriteError`]; a denial is an answer.
+    pub fn record(
+        &self,
+        request_id: RequestId,
+        sale: &SaleRequest,
+        time_limit: Duration,
+    ) -> BoxFuture<'_, Result<v1::RecordResponse, WriteError>> {
+        self.record_order(request_id, &sale.clone().into(), time_limit)
     }
 
     /// Undoes a sale of this site on the day of that sale. The caller keeps `request_id`, which is the void's own,

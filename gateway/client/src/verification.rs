@@ -11,7 +11,7 @@ use tonic::{Request, Status, Streaming};
 
 use crate::{
     connection::Connection,
-    deadline::Deadline,
+    deadline::{Deadline, in_time},
     error::{AdminError, Failed},
     operator::Operator,
     outcome::Attempt,
@@ -34,7 +34,7 @@ impl Operator {
     /// gateway; the verification itself has none.
     ///
     /// # Errors
-    /// See [`AdminError`]. Gateways of earlier releases reject the call without a reason.
+    /// See [`AdminError`].
     pub async fn verification(
         &self,
         saved: &[RunVerificationRequest],
@@ -66,13 +66,12 @@ impl Verification {
     pub async fn next(&mut self) -> Result<Event, AdminError> {
         let status = loop {
             let env = self.connection.env();
-            match env.timeout(SILENCE_MAX, self.events.message()).await {
-                Ok(Ok(Some(RunVerificationResponse { event: Some(event) }))) => return Ok(event),
+            match in_time(env, SILENCE_MAX, self.events.message()).await {
+                Ok(Some(RunVerificationResponse { event: Some(event) })) => return Ok(event),
                 // An event of a later release.
-                Ok(Ok(Some(_))) => {}
-                Ok(Ok(None)) => break Status::unavailable("the stream ended early"),
-                Ok(Err(status)) => break status,
-                Err(_elapsed) => break Status::unavailable("no answer in time"),
+                Ok(Some(_)) => {}
+                Ok(None) => break Status::unavailable("the stream ended early"),
+                Err(status) => break status,
             }
         };
         let (judged, (index, address)) = (Attempt::judge(&status), &self.gateway);

@@ -4,5 +4,6 @@ pub(crate) mod card_page;
 pub(crate) mod connect;
 mod generations;
 mod http1_clients;
+mod routes;
 pub(crate) mod server;
 pub(crate) mod till;

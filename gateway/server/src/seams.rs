@@ -21,7 +21,7 @@ use quorate_proto::{
         GetStatusResponse, LostShard, MendRepairRequest, MendRepairResponse, RepairShardsResponse,
     },
     cluster::SettingChange,
-    command::GatewayCommand,
+    command::CommandBody,
     ids::{CitizenKey, RingPosition},
     internal::GatewaySighting,
     outcome::{CommandError, Outcome},
@@ -122,7 +122,7 @@ impl Dispatch {
     pub async fn write(
         &self,
         position: RingPosition,
-        command: &GatewayCommand,
+        command: &CommandBody,
         deadline: Duration,
     ) -> Result<(Outcome, LogPosition), DispatchError> {
         let target = Target::Position(position);
@@ -150,7 +150,7 @@ impl Dispatch {
     pub async fn write_about(
         &self,
         keys: &RecordKeys,
-        command: impl Fn(CitizenKey) -> GatewayCommand,
+        command: impl Fn(CitizenKey) -> CommandBody,
         deadline: Duration,
     ) -> Result<(Outcome, LogPosition), DispatchError> {
         answer(self.dispatcher.write_about(keys, command, deadline).await)

@@ -3,11 +3,11 @@
 use quorate_proto::{
     ids::ProductId,
     quantity::{Amount, Counted},
-    time::{timestamp, unix_ms},
-    v1::{DenialDetail, Limit, Standing, Verdict},
+    time::unix_ms,
+    v1::{Limit, Verdict},
 };
 
-use crate::{goods::Measured, limits::REFUSAL_HOLDS_MS};
+use crate::goods::Measured;
 
 /// What the sales of other terminals have left of one limit. This terminal's own are not subtracted, because they may yet be settled
 /// or undone. Its encoding is part of the journal's format.
@@ -32,12 +32,8 @@ pub(crate) struct Allowance {
 
 impl Allowance {
     /// Those of a verdict, before this terminal's sales are [added back](Self::add_back).
-    pub(crate) fn all_of(verdict: &Verdict, may_be_only_visit: bool) -> Vec<Self> {
-        let mut listed = verdict.allowances.clone();
-        if listed.is_empty() {
-            listed = of_earlier_gateway(verdict, may_be_only_visit);
-        }
-        let allowances = listed.into_iter().filter_map(|it| {
+    pub(crate) fn all_of(verdict: &Verdict) -> Vec<Self> {
+        let allowances = verdict.allowances.iter().cloned().filter_map(|it| {
             Some(Self {
                 limit: Some(without_scope(it.limit?)),
                 window_start_ms: unix_ms(&it.window_start?)?,
@@ -109,17 +105,10 @@ pub(crate) fn counted(limit: &Limit, lines: &[Measured]) -> Counted {
     covered.map(|line| line.counted()).sum()
 }
 
-pub(crate) fn covers(limit: &Limit, product: ProductId) -> bool {
-    let is_listed = limit.products.iter().any(|it| it == product.as_str());
+pub(crate) fn covers(limit: &Limit, product: Option<ProductId>) -> bool {
+    let is_listed =
+        product.is_some_and(|id| limit.products.iter().any(|listed| listed == id.as_str()));
     limit.sales == 0 && (limit.products.is_empty() || is_listed)
-}
-
-/// An amount of all products.
-pub(crate) fn amount_of(units: u32) -> Limit {
-    Limit {
-        amount: units.to_string(),
-        ..Limit::default()
-    }
 }
 
 /// Without the period and the classes, as limits are compared between a verdict and a rule.
@@ -129,44 +118,4 @@ pub(crate) fn without_scope(limit: Limit) -> Limit {
         classes: Vec::new(),
         ..limit
     }
-}
-
-/// The nearest to allowances that a verdict of release 1.0.0 or earlier has.
-fn of_earlier_gateway(verdict: &Verdict, may_be_only_visit: bool) -> Vec<Standing> {
-    let single = Standing {
-        limit: Some(amount_of(verdict.limit)),
-        allowed: verdict.limit.to_string(),
-        remaining: verdict.remaining.to_string(),
-        window_start: verdict.window_start,
-        window_end: verdict.window_end,
-        tightest: true,
-    };
-    let mut listed = verdict.standings.clone();
-    let has_no_amount = listed
-        .iter()
-        .flat_map(|it| &it.limit)
-        .all(|it| it.sales > 0);
-    if verdict.detail() != DenialDetail::Unspecified && has_no_amount {
-        let end_ms = verdict
-            .decided_at
-            .as_ref()
-            .and_then(unix_ms)
-            .map(|it| it + REFUSAL_HOLDS_MS);
-        return vec![Standing {
-            window_start: verdict.decided_at,
-            window_end: end_ms.map(timestamp),
-            ..single
-        }];
-    }
-    // After the only visit nothing remains, whatever was bought. That would outlast a void of this sale.
-    if verdict.lines.is_empty() && listed.is_empty() && !may_be_only_visit {
-        listed.push(single);
-    }
-    for used_up in listed
-        .iter_mut()
-        .filter(|it| it.tightest && it.remaining == "0")
-    {
-        used_up.window_end = verdict.next_eligible_time.or(used_up.window_end);
-    }
-    listed
 }

@@ -8,8 +8,8 @@ use std::time::Duration;
 use quorate_link::Env;
 
 use crate::limits::{
-    CLOCK_DRIFT_DIVISOR, CLOCK_NOTED_STEP_MS, CLOCK_SET_AFTER_MS_MAX, CLOCK_SET_WITHIN_MS,
-    CLOCK_SLOW_MS_MAX, CLOCK_TOLERANCE_MS, OUTAGE_MS_MAX,
+    CLOCK_DRIFT_DIVISOR, CLOCK_MS_MIN, CLOCK_NOTED_STEP_MS, CLOCK_SET_AFTER_MS_MAX,
+    CLOCK_SET_WITHIN_MS, CLOCK_SLOW_MS_MAX, CLOCK_TOLERANCE_MS, OUTAGE_MS_MAX,
 };
 
 /// What the answers of gateways have shown about this terminal's clock.
@@ -17,7 +17,7 @@ use crate::limits::{
 pub struct KnownClock {
     /// How far this machine's clock is ahead of the ledger's, milliseconds; 0 if it is right.
     pub ahead_ms: i64,
-    /// The ledger's time in an answer within the last hour of sales, Unix milliseconds. Every later sale was made after it.
+    /// The ledger's time in an answer within the last quarter of an hour of sales, Unix milliseconds. Every later sale was made after it.
     pub answered_at_ms: i64,
 }
 
@@ -184,6 +184,16 @@ impl Stopwatch {
         let elapsed = self.last.steady.saturating_sub(self.started);
         let elapsed_ms = i64::try_from(elapsed.as_millis()).unwrap_or(i64::MAX);
         self.from_ms.saturating_add(elapsed_ms)
+    }
+}
+
+/// The time at which IDs are read, Unix milliseconds. A clock that has lost its time must not put every date of birth in the future.
+pub(crate) const fn time_for_ids(now_ms: i64) -> i64 {
+    const YEAR_2100_MS: i64 = 4_102_444_800_000;
+    if now_ms < CLOCK_MS_MIN {
+        YEAR_2100_MS
+    } else {
+        now_ms
     }
 }
 

@@ -4,7 +4,7 @@
 
 use quorate_client::{Order, Rejection, SaleLine};
 use quorate_proto::{
-    ids::{ProductId, ProgramId},
+    ids::ProductId,
     limits::LINES_MAX,
     quantity::{Amount, Counted, Decimals},
     sale::contract::LinesError,
@@ -15,7 +15,8 @@ use quorate_proto::{
 /// A line in the steps of its product.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Measured {
-    pub(crate) product: ProductId,
+    /// `None`: the first product of a program whose products are not stored.
+    pub(crate) product: Option<ProductId>,
     pub(crate) steps: u32,
     pub(crate) decimals: Decimals,
     /// What one step counts towards an amount; not 0.
@@ -23,23 +24,13 @@ pub(crate) struct Measured {
 }
 
 impl Measured {
-    /// Under a program in the older form, every product counts alike.
-    pub(crate) fn in_older_form(program: ProgramId, units: u32) -> Self {
-        Self {
-            product: program.into(),
-            steps: units,
-            decimals: Decimals::NONE,
-            step: Amount::ONE.into(),
-        }
-    }
-
     pub(crate) const fn counted(self) -> Counted {
         self.step.times(self.steps as u64)
     }
 
     /// So many steps of its product.
     pub(crate) const fn line(self, steps: u32) -> SaleLine {
-        SaleLine::new(Some(self.product), self.decimals.amount(steps))
+        SaleLine::new(self.product, self.decimals.amount(steps))
     }
 }
 
@@ -92,21 +83,26 @@ pub(crate) fn rejection(error: LinesError) -> Rejection {
     } else {
         ErrorReason::InvalidField
     };
-    Rejection {
-        reason: Some(reason),
-        message: error.to_string(),
-        field: Some(error.field().to_owned()),
-    }
+    Rejection::new(reason, error).of_field(error.field())
 }
 
 fn measure(line: SaleLine, program: &ProgramSummary) -> Result<Measured, LinesError> {
+    if program.products.is_empty() {
+        // In the older form, every product counts alike, in whole units.
+        return Ok(Measured {
+            product: line.product,
+            steps: line.quantity.whole_up(),
+            decimals: Decimals::NONE,
+            step: Amount::ONE.into(),
+        });
+    }
     let mut products = program.products.iter();
     let found = products.find(|it| line.product.is_none_or(|id| it.id == id.as_str()));
     let found = found.ok_or(LinesError::Product)?;
     let decimals = Decimals::new(found.decimals).unwrap_or_default();
     let weight = found.weight.parse().ok().filter(|it| *it != Amount::ZERO);
     Ok(Measured {
-        product: found.id.parse().map_err(|_| LinesError::Product)?,
+        product: Some(found.id.parse().map_err(|_| LinesError::Product)?),
         steps: decimals.steps(line.quantity)?,
         decimals,
         step: Counted::step(decimals, weight.unwrap_or(Amount::ONE)),

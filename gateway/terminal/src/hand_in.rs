@@ -5,7 +5,7 @@
 
 use std::{collections::BTreeSet, time::Duration};
 
-use quorate_client::{Outage, ReadError, SignedSlip, WriteError};
+use quorate_client::{ReadError, SignedSlip, WriteError};
 use quorate_link::Env;
 use quorate_proto::{
     ids::RequestId,
@@ -91,15 +91,11 @@ impl<O: Online> Round<'_, O> {
         }
         let mut journal = self.journal.lock();
         journal.note_round_trip(self.online.round_trip());
-        if let Some(key) = self.online.sealing_key()
-            && let Err(error) = journal.keep_key(key)
-        {
-            report.not_stored = Some(error);
+        if let Some(key) = self.online.sealing_key() {
+            report.note_stored(journal.keep_key(key));
         }
-        if (has_voided || !report.answers.is_empty() || !report.resent.is_empty())
-            && let Err(error) = journal.sync()
-        {
-            report.not_stored = Some(error);
+        if has_voided || !report.answers.is_empty() || !report.resent.is_empty() {
+            report.note_stored(journal.sync());
         }
         report.waiting = journal.slips().all_waiting();
         report
@@ -151,11 +147,9 @@ impl<O: Online> Round<'_, O> {
 
     /// Sends the voids of slips, the settlements, and the voids of online sales. True if an answer is not durable yet.
     async fn correct(&self, report: &mut HandInReport) -> bool {
-        let may_go_on =
-            |it: &HandInReport| matches!(it.stopped_by, None | Some(ReadError::Rejected(_)));
         let mut is_answered = self.void(report).await;
-        is_answered |= may_go_on(report) && self.settle(report).await;
-        if may_go_on(report) {
+        is_answered |= report.may_go_on() && self.settle(report).await;
+        if report.may_go_on() {
             self.void_online_sales(report).await;
         }
         is_answered
@@ -192,12 +186,6 @@ impl<O: Online> Round<'_, O> {
         open.sort_by_key(|slip| report.resent.contains(&slip.request_id()));
         let (journal, env) = (self.journal, self.env);
         for batch in open.chunks(limits::HAND_IN_BATCH) {
-            let HandInReport {
-                answers,
-                resent,
-                not_stored,
-                ..
-            } = &mut *report;
             let generation = journal.lock().generation();
             let mut unanswered: BTreeSet<_> = batch.iter().map(SignedSlip::request_id).collect();
             let mut receive = |request_id: RequestId, answer: UploadSlipsResponse| {
@@ -207,12 +195,12 @@ impl<O: Online> Round<'_, O> {
                 let mut journal = journal.lock();
                 if journal.generation() == generation {
                     let settled = journal.settle(request_id, answer.clone(), env.unix_ms());
-                    *not_stored = not_stored.take().or(settled.err());
+                    report.note_stored(settled);
                 }
                 drop(journal);
                 answered();
-                if !resent.contains(&request_id) {
-                    answers.push(answer);
+                if !report.resent.contains(&request_id) {
+                    report.answers.push(answer);
                 }
             };
             let uploaded = self.online.hand_in(batch, self.patience, &mut receive);
@@ -245,13 +233,11 @@ impl<O: Online> Round<'_, O> {
                     }
                     let stored =
                         journal.note_void(entry.slip.request_id(), undo.request_id, answer);
-                    report.not_stored = report.not_stored.take().or(stored.err());
+                    report.note_stored(stored);
                     has_voided = true;
                 }
                 Err(error) => {
-                    let concerns_others = !matches!(error, WriteError::Rejected(_));
-                    report.stopped_by = Some(unanswered(error));
-                    if concerns_others {
+                    if !report.note_failure(error) {
                         break;
                     }
                 }
@@ -311,15 +297,12 @@ impl<O: Online> Round<'_, O> {
                             };
                             round.upload(round.due_slips(), report, || {}).await;
                         }
-                        Ok(false) => {}
-                        Err(error) => report.not_stored = report.not_stored.take().or(Some(error)),
+                        stored => report.note_stored(stored.map(drop)),
                     }
                     has_settled = true;
                 }
                 Err(error) => {
-                    let concerns_others = !matches!(error, WriteError::Rejected(_));
-                    report.stopped_by = Some(unanswered(error));
-                    if concerns_others {
+                    if !report.note_failure(error) {
                         break;
                     }
                 }
@@ -356,12 +339,10 @@ impl<O: Online> Round<'_, O> {
                         continue;
                     }
                     let stored = journal.note_online_void(sale, void, &answer, self.env.unix_ms());
-                    report.not_stored = report.not_stored.take().or(stored.err());
+                    report.note_stored(stored);
                 }
                 Err(error) => {
-                    let concerns_others = !matches!(error, WriteError::Rejected(_));
-                    report.stopped_by = Some(unanswered(error));
-                    if concerns_others {
+                    if !report.note_failure(error) {
                         break;
                     }
                 }
@@ -393,17 +374,19 @@ impl<O: Online> Round<'_, O> {
     }
 }
 
-/// A void or a settlement without an answer stays in the journal, so it does not matter whether it was carried out.
-fn unanswered(error: WriteError) -> ReadError {
-    match error {
-        WriteError::Rejected(rejection) => ReadError::Rejected(rejection),
-        WriteError::Session(error) => ReadError::Session(error),
-        WriteError::Unavailable(outage) => ReadError::Unavailable(outage),
-        WriteError::OutcomeUnknown { cause, .. } => ReadError::Unavailable(Outage {
-            reason: Some(ErrorReason::OutcomeUnknown),
-            message: cause,
-            attempts: 1,
-            retry_after: None,
-        }),
+impl HandInReport {
+    /// Keeps the first error of the journal.
+    fn note_stored(&mut self, stored: Result<(), JournalError>) {
+        self.not_stored = self.not_stored.take().or(stored.err());
+    }
+
+    /// Notes a void or a settlement without an answer. Returns whether the next one may be sent: a rejection concerns no other.
+    fn note_failure(&mut self, error: WriteError) -> bool {
+        self.stopped_by = Some(error.into());
+        self.may_go_on()
+    }
+
+    const fn may_go_on(&self) -> bool {
+        matches!(self.stopped_by, None | Some(ReadError::Rejected(_)))
     }
 }

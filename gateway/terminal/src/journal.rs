@@ -319,14 +319,14 @@ impl Journal {
         self.write(Record::Visit(id, visit), false)
     }
 
-    /// Remembers a verdict about an order for the next outage, once. `sold` is what the ledger has recorded: nothing for a denial or a
-    /// check. A check needs a new `request_id`. [`PointOfSale`](crate::PointOfSale) does this for its own sales.
+    /// Remembers a verdict about an order for the next outage, once. `is_sold`: the ledger has recorded the order, so this is no
+    /// denial and no check. A check needs a new `request_id`. [`PointOfSale`](crate::PointOfSale) does this for its own sales.
     pub fn note_verdict(
         &mut self,
         request_id: RequestId,
         order: &Order,
         verdict: &Verdict,
-        sold: &[SaleLine],
+        is_sold: bool,
         by: &TerminalIdentity,
     ) {
         let tag = by.key.holder_tag(&order.sale.citizen);
@@ -343,8 +343,9 @@ impl Journal {
         let kept = changed
             .into_iter()
             .try_for_each(|(id, visit)| self.keep_visit(id, visit));
-        let answered =
-            Memory::of(&self.slips, program, citizen, None, by).answered(request_id, verdict, sold);
+        let sold = is_sold.then(|| order.granted_by(verdict));
+        let memory = Memory::of(&self.slips, program, citizen, None, by);
+        let answered = memory.answered(request_id, verdict, &sold.unwrap_or_default());
         let kept = kept.and(answered.map_or(Ok(()), |visit| self.keep_visit(request_id, visit)));
         if let Err(error) = kept.and_then(|()| self.sync()) {
             tracing::warn!(%error, "in an outage, this visit may not be remembered");
@@ -420,7 +421,7 @@ impl Journal {
         let (slips, overdue_ms) = (&self.slips, now_ms.saturating_sub(EXPIRY_DELAY_MS));
         let is_overdue =
             |entry| slips.is_expired(entry, overdue_ms) && slips.is_expired(entry, now_ms);
-        if !slips.entries().iter().any(is_overdue) && !slips.has_expired_orders(overdue_ms) {
+        if !slips.entries().iter().any(is_overdue) && !slips.orders().has_expired(overdue_ms) {
             return Ok(());
         }
         self.compact(Some(now_ms))
@@ -435,10 +436,15 @@ impl Journal {
 
     /// Notes that no gateway can be reached, or that one answered, also for the next program that opens the journal.
     pub fn note_outage(&mut self, at_ms: Option<i64>) {
-        if self.slips.outage_ms() != at_ms
-            && let Err(error) = self.write(Record::Outage(at_ms), false)
-        {
-            tracing::warn!(%error, "the next sale looks for a gateway first");
+        if self.slips.outage_ms() != at_ms {
+            self.note(Record::Outage(at_ms), "whether a gateway answers");
+        }
+    }
+
+    /// Writes a record that no sale depends on, so a failure is only logged.
+    fn note(&mut self, record: Record, what: &str) {
+        if let Err(error) = self.write(record, false) {
+            tracing::warn!(%error, "cannot store {what}");
         }
     }
 
@@ -465,21 +471,17 @@ impl Journal {
 
     /// Notes how slow the line is, so that the next program allows enough time for its handshake.
     pub(crate) fn note_round_trip(&mut self, measured: Option<Duration>) {
-        if let Some(time) =
-            measured.filter(|it| it.abs_diff(self.slips.round_trip()) >= ROUND_TRIP_NOTED)
-            && let Err(error) = self.write(Record::RoundTrip(time), false)
-        {
-            tracing::warn!(%error, "cannot store how slow the line is");
+        let is_new = |time: &Duration| time.abs_diff(self.slips.round_trip()) >= ROUND_TRIP_NOTED;
+        if let Some(time) = measured.filter(is_new) {
+            self.note(Record::RoundTrip(time), "how slow the line is");
         }
     }
 
     /// Notes how wrong this machine's clock is, for the next outage.
     pub fn note_clock(&mut self, clock: KnownClock) {
         let known = self.slips.clock();
-        if known.is_none_or(|known| known.is_outdated(clock))
-            && let Err(error) = self.write(Record::Clock(clock), false)
-        {
-            tracing::warn!(%error, "cannot store how wrong this machine's clock is");
+        if known.is_none_or(|known| known.is_outdated(clock)) {
+            self.note(Record::Clock(clock), "how wrong this machine's clock is");
         }
     }
 
@@ -504,7 +506,7 @@ impl Journal {
         self.write(Record::Key(key), true)
     }
 
-    /// Stores the programs for the next outage. A gateway that names none changes nothing.
+    /// Stores the programs for the next outage. A cluster without programs changes nothing.
     pub(crate) fn keep_programs(
         &mut self,
         mut programs: Vec<KnownProgram>,
@@ -579,10 +581,7 @@ impl Journal {
         let records: Vec<_> = format.into_iter().chain([record]).collect();
         let bytes = frames(&records);
         let appended = self.file.append(&bytes);
-        let written = match durably {
-            true => appended.and_then(|()| self.file.sync()),
-            false => appended,
-        };
+        let written = appended.and_then(|()| if durably { self.file.sync() } else { Ok(()) });
         if let Err(error) = written {
             // The caller sees an error, so the record must not be in the file.
             self.broken = self.file.truncate(self.length).is_err();

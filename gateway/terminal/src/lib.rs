@@ -48,7 +48,6 @@ mod goods;
 mod hand_in;
 mod history;
 mod journal;
-mod legacy;
 pub mod limits;
 mod memory;
 mod offline_rule;

@@ -6,9 +6,6 @@ use std::time::Duration;
 /// is waiting.
 pub const ONLINE_PATIENCE: Duration = Duration::from_secs(4);
 
-/// The wait after a failure, which is no shorter. A shorter one would keep a terminal on a slow line from ever returning.
-pub const ONLINE_PATIENCE_IN_OUTAGE: Duration = ONLINE_PATIENCE;
-
 /// So many measured round trips are added to the wait: one to notice a dead connection, two to connect, two to log in, and one to sell.
 pub const ROUND_TRIPS_OF_A_SALE: u32 = 6;
 
@@ -21,9 +18,6 @@ pub const ROUND_TRIP_NOTED: Duration = Duration::from_millis(250);
 /// How long a program waits for another one that [shares](crate::SharedJournal::released_while_waiting) its journal. The other one may have to read
 /// a full journal and write it again.
 pub const JOURNAL_WAIT_MAX: Duration = Duration::from_secs(5);
-
-/// How long a refusal holds if its gateway does not say, milliseconds: as long as the stored rules last.
-pub const REFUSAL_HOLDS_MS: i64 = 14 * 86_400_000;
 
 /// For this long after an attempt that found no gateway, sales go on paper at once. A sale on paper is not checked, so the time is short.
 pub const OUTAGE_BELIEVED: Duration = Duration::from_secs(15);
@@ -80,9 +74,6 @@ pub const PUMPING_MS: i64 = 30 * 60_000;
 /// A clock that differs from the ledger's by less is right, milliseconds: an answer can take several seconds.
 pub const CLOCK_TOLERANCE_MS: i64 = 10_000;
 
-/// The most by which the answer that a journal has noted is older than the last one, milliseconds.
-pub const CLOCK_NOTED_INTERVAL_MS: i64 = 3_600_000;
-
 /// A journal notes the first answer in each step of this length, milliseconds. In every time zone, a day begins with a new step. So
 /// the noted answer is of the same day as the last one.
 pub(crate) const CLOCK_NOTED_STEP_MS: i64 = 15 * 60_000;
@@ -106,7 +97,6 @@ pub(crate) const OUTAGE_MS_MAX: i64 = 366 * 86_400_000;
 /// 1 January 2020, Unix milliseconds. A clock that shows less has lost its time.
 pub const CLOCK_MS_MIN: i64 = 1_577_836_800_000;
 
-const _: () = assert!(CLOCK_NOTED_STEP_MS <= CLOCK_NOTED_INTERVAL_MS);
 const _: () = assert!(
     ONLINE_PATIENCE.as_millis() < CLOCK_TOLERANCE_MS as u128,
     "a slow answer is no sign of a wrong clock"

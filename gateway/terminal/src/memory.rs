@@ -47,12 +47,23 @@ impl<'a> Memory<'a> {
         let mut visits: Vec<_> = visits.collect();
         visits.sort_by_key(|(_, visit)| visit.at_ms);
         Self {
-            slips,
-            program,
             tag,
             is_card: citizen.is_card(),
             except,
             visits,
+            ..Self::empty(slips, program)
+        }
+    }
+
+    /// The memory of a customer who has never been here.
+    pub(crate) const fn empty(slips: &'a Slips, program: ProgramId) -> Self {
+        Self {
+            slips,
+            program,
+            tag: Vec::new(),
+            is_card: false,
+            except: None,
+            visits: Vec::new(),
         }
     }
 
@@ -77,8 +88,8 @@ impl<'a> Memory<'a> {
             .visits
             .iter()
             .filter(|(id, it)| it.at_ms >= allowance.window_start_ms && Some(*id) != self.except);
-        let used =
-            own.map(|(id, it)| allowance::counted(limit, &self.measured(self.standing(*id, it))));
+        let kept = own.map(|(id, visit)| SaleLine::of_messages(self.standing(*id, visit)));
+        let used = kept.map(|lines| allowance::counted(limit, &self.measured(&lines)));
         Some(Counted::from(amount).minus(used.sum()))
     }
 
@@ -128,17 +139,13 @@ impl<'a> Memory<'a> {
     ) -> Option<Visit> {
         let at_ms = unix_ms(verdict.decided_at.as_ref()?)?;
         let mut visit = self.visit(lines, at_ms);
-        let period = self.slips.period_at(self.program, at_ms);
-        visit.allowances = Allowance::all_of(
-            verdict,
-            !lines.is_empty() && period.is_none_or(|it| it.single_visit),
-        );
+        visit.allowances = Allowance::all_of(verdict);
         let earlier = self
             .visits
             .iter()
             .filter_map(|(id, it)| Some((self.in_ledger(*id, it, verdict, at_ms)?, it.at_ms)));
         for (lines, sold_at_ms) in earlier.chain([(&visit.lines[..], at_ms)]) {
-            let lines = self.measured(lines);
+            let lines = self.measured(&SaleLine::of_messages(lines));
             visit
                 .allowances
                 .iter_mut()
@@ -156,7 +163,12 @@ impl<'a> Memory<'a> {
             .iter()
             .filter(|it| !it.awaits_confirmation && !own.contains(&it.request_id));
         let others: Vec<_> = others
-            .filter_map(|it| Some((self.measured(&lines_of(it)), unix_ms(it.sold_at.as_ref()?)?)))
+            .filter_map(|it| {
+                Some((
+                    self.measured(&SaleLine::of_purchase(it)),
+                    unix_ms(it.sold_at.as_ref()?)?,
+                ))
+            })
             .collect();
         visit
             .allowances
@@ -204,7 +216,7 @@ impl<'a> Memory<'a> {
     /// the sales of others.
     pub(crate) fn taking_over(&self, open: &OpenSale) -> Vec<(RequestId, Visit)> {
         let own = self.visit(&open.lines, open.at_ms);
-        let lines = self.measured(&own.lines);
+        let lines = self.measured(&open.lines);
         let mut changed = vec![(open.sale, own)];
         for (id, visit) in self.visits.iter().filter(|(_, it)| it.at_ms >= open.at_ms) {
             let mut visit = (*visit).clone();
@@ -218,15 +230,8 @@ impl<'a> Memory<'a> {
     }
 
     /// Lines in the steps of their products.
-    fn measured(&self, lines: &[Line]) -> Vec<Measured> {
-        let lines = SaleLine::of_messages(lines);
-        match self.slips.summary(self.program) {
-            Some(program) => goods::measured(&lines, program).unwrap_or_default(),
-            None => lines
-                .iter()
-                .map(|it| Measured::in_older_form(self.program, it.quantity.whole_up()))
-                .collect(),
-        }
+    fn measured(&self, lines: &[SaleLine]) -> Vec<Measured> {
+        goods::measured(lines, self.slips.described(self.program)).unwrap_or_default()
     }
 
     fn visit(&self, lines: &[SaleLine], at_ms: i64) -> Visit {
@@ -296,15 +301,4 @@ fn would_list(verdict: &Verdict, sold_at_ms: i64) -> bool {
     };
     (start_ms.max(now_ms - LISTED_MS)..now_ms).contains(&sold_at_ms)
         && verdict.purchases.len() < SALES_KEPT_MAX
-}
-
-/// The lines of a purchase under either form of a program.
-fn lines_of(purchase: &Purchase) -> Vec<Line> {
-    if purchase.lines.is_empty() {
-        return vec![Line {
-            product: purchase.product.clone(),
-            quantity: purchase.quantity.to_string(),
-        }];
-    }
-    purchase.lines.clone()
 }

@@ -23,13 +23,24 @@ pub trait Online: Send + Sync + 'static {
     /// The gateways' key, from the last login.
     fn sealing_key(&self) -> Option<SealingKey>;
 
-    /// Decides and records a sale.
+    /// Decides and records an order.
+    fn record_order(
+        &self,
+        request_id: RequestId,
+        order: &Order,
+        time_limit: Duration,
+    ) -> impl Future<Output = Result<RecordResponse, WriteError>> + Send;
+
+    /// [`Online::record_order`] for a whole quantity of one product. A point of sale does not call it.
     fn record(
         &self,
         request_id: RequestId,
         sale: &SaleRequest,
         time_limit: Duration,
-    ) -> impl Future<Output = Result<RecordResponse, WriteError>> + Send;
+    ) -> impl Future<Output = Result<RecordResponse, WriteError>> + Send {
+        let order = sale.clone().into();
+        async move { self.record_order(request_id, &order, time_limit).await }
+    }
 
     /// Uploads slips in one attempt. Calls `answered` for each as it is decided.
     fn hand_in(
@@ -48,17 +59,6 @@ pub trait Online: Send + Sync + 'static {
     ) -> impl Future<Output = Result<VoidResponse, WriteError>> + Send {
         let _ = (request_id, request, time_limit);
         std::future::ready(Err(WriteError::Rejected(not_implemented("void_slip"))))
-    }
-
-    /// Decides and records an order that is not [plain](Order::is_plain). The default refuses.
-    fn record_order(
-        &self,
-        request_id: RequestId,
-        order: &Order,
-        time_limit: Duration,
-    ) -> impl Future<Output = Result<RecordResponse, WriteError>> + Send {
-        let _ = (request_id, order, time_limit);
-        std::future::ready(Err(WriteError::Rejected(not_implemented("record_order"))))
     }
 
     /// Settles a sale. `request` has the same `request_id`. The default refuses.
@@ -166,15 +166,6 @@ impl Online for Terminal {
 
     fn sealing_key(&self) -> Option<SealingKey> {
         Terminal::sealing_key(self)
-    }
-
-    async fn record(
-        &self,
-        request_id: RequestId,
-        sale: &SaleRequest,
-        time_limit: Duration,
-    ) -> Result<RecordResponse, WriteError> {
-        Terminal::record(self, request_id, sale, time_limit).await
     }
 
     async fn hand_in(

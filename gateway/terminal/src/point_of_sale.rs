@@ -19,19 +19,19 @@ use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use quorate_client::{
-    IdShapeError, NationalId, Order, PaperSale, ReadError, Rejection, SaleLine, SessionError,
-    SignedSlip, WriteError,
+    IdShapeError, NationalId, Order, PaperSale, ReadError, Rejection, SaleLine, SaleRequest,
+    SessionError, SignedSlip, WriteError,
 };
 use quorate_link::{Env, SealError, SealingKey};
 use quorate_proto::{
     ids::{ProgramId, RequestId},
     status::ErrorReason,
     time::{timestamp, unix_ms},
-    v1::{DenialReason, GetRulesResponse, ProgramSummary, RecordResponse, RulePeriod, Verdict},
+    v1::{DenialReason, ProgramSummary, RecordResponse, RulePeriod, Verdict},
 };
 
 use crate::{
-    clock::{KnownClock, Reading},
+    clock::{KnownClock, Reading, time_for_ids},
     history::watch_history,
     journal::{JournalError, SharedJournal},
     limits,
@@ -195,6 +195,12 @@ impl<O: Online> PointOfSale<O> {
             .review_order(order, request_id, by, now_ms)
     }
 
+    /// [`PointOfSale::review_order`] for a whole quantity of one product.
+    #[must_use]
+    pub fn review(&self, sale: &SaleRequest) -> Review {
+        self.review_order(&sale.clone().into(), None)
+    }
+
     /// Stores what an outage needs: the gateways' keys, the programs, and the rules of `program`. [`PointOfSale::sell_order`] does
     /// this after an online sale, once in [`limits::RULES_FRESH_MS`]; call it to be ready before the first.
     ///
@@ -218,8 +224,6 @@ impl<O: Online> PointOfSale<O> {
             .read_rules(program, self.on_this_line(patience))
             .await
         {
-            // A gateway of an earlier release. The stored rules may have been changed since.
-            Err(ReadError::Rejected(Rejection { reason: None, .. })) => GetRulesResponse::default(),
             Err(ReadError::Rejected(rejection)) => {
                 self.note_rejection(&rejection);
                 return Err(ReadError::Rejected(rejection));
@@ -270,37 +274,24 @@ impl<O: Online> PointOfSale<O> {
         let sale = &order.sale;
         self.read_stopwatch();
         self.refuse_undone(request_id)?;
+        let alone =
+            |cause: &str| self.sell_from_journal(request_id, order, cause.to_owned(), false);
         if self.was_sold_on_paper(request_id, order) {
-            return self.sell_from_journal(
-                request_id,
-                order,
-                "this request has a slip".to_owned(),
-                false,
-            );
+            return alone("this request has a slip");
         }
         sale.require_check_digits().map_err(refused)?;
         if self.is_offline() {
-            return self.sell_from_journal(
-                request_id,
-                order,
-                "no gateway answered a moment ago".to_owned(),
-                false,
-            );
+            return alone("no gateway answered a moment ago");
         }
         let patience = self.connect(patience).await;
         if let Some(cause) = self
             .count_waiting_slips(request_id, order, patience)
             .await?
         {
-            return self.sell_from_journal(request_id, order, cause, false);
+            return alone(&cause);
         }
         let is_asked = self.note_asked(request_id, order);
-        let recorded = if order.is_plain() {
-            self.online.record(request_id, sale, patience).await
-        } else {
-            self.online.record_order(request_id, order, patience).await
-        };
-        let error = match recorded {
+        let error = match self.online.record_order(request_id, order, patience).await {
             Ok(recorded) => {
                 self.end_outage();
                 self.journal.lock().note_revoked(None);
@@ -344,12 +335,24 @@ impl<O: Online> PointOfSale<O> {
         } else if maybe_recorded && sold.as_ref().is_err_and(may_be_granted) {
             self.abandon(&order.recorded_as(request_id));
         }
-        if let WriteError::Unavailable(outage)
-        | WriteError::Session(SessionError::Unavailable(outage)) = &error
-        {
+        if let Some(outage) = ReadError::from(error).outage() {
             self.note_unavailable(outage);
         }
         sold
+    }
+
+    /// [`PointOfSale::sell_order`] for a whole quantity of one product.
+    ///
+    /// # Errors
+    /// See [`SellError`]: nothing was sold.
+    pub async fn sell(
+        &self,
+        request_id: RequestId,
+        sale: &SaleRequest,
+        patience: Duration,
+    ) -> Result<Sold, SellError> {
+        self.sell_order(request_id, &sale.clone().into(), patience)
+            .await
     }
 
     /// Repeats the ledger's answer to this request, or else writes a slip.
@@ -426,6 +429,20 @@ impl<O: Online> PointOfSale<O> {
         written
     }
 
+    /// [`PointOfSale::sell_order_on_paper`] for a whole quantity of one product.
+    ///
+    /// # Errors
+    /// See [`SellError`]: nothing was sold.
+    pub fn sell_on_paper(
+        &self,
+        request_id: RequestId,
+        sale: &SaleRequest,
+        cause: String,
+        maybe_recorded: bool,
+    ) -> Result<PaperReceipt, SellError> {
+        self.sell_order_on_paper(request_id, &sale.clone().into(), cause, maybe_recorded)
+    }
+
     fn write_slip(
         &self,
         request_id: RequestId,
@@ -446,18 +463,15 @@ impl<O: Online> PointOfSale<O> {
         let clock_ahead_ms = clock.map_or(0, |clock| clock.ahead_at(now_ms));
         let answered_at_ms = clock.map(|clock| clock.answered_at_ms);
         let sold_at_ms = time.impossible_ms.unwrap_or(time.now_ms);
-        match sale.citizen.check_shape(time.now_ms) {
-            // The clock is wrong and not the ID. The slip waits until its time is corrected.
-            Err(IdShapeError::FutureDate) if time.now_ms < limits::CLOCK_MS_MIN => {}
-            checked => checked?,
-        }
+        sale.citizen.check_shape(time_for_ids(time.now_ms))?;
         self.refuse_other_slip(slips, request_id, order)?;
         let written = slips.find(request_id).map(|it| it.slip.message());
+        let memory = Memory::of(slips, sale.program, &sale.citizen, Some(request_id), by);
         let lines = match written {
             Some(slip) => SaleLine::of_messages(&slip.lines),
             None => {
                 sale.require_check_digits().map_err(refused)?;
-                let decision = slips.decide_alone(order, Some(request_id), by, time);
+                let decision = slips.decide(order, &memory, time);
                 let lines = decision.lines.map_err(refused)?;
                 let mut objections = decision.review.objections;
                 let suspended = Objection::Closed(DenialReason::SiteSuspended);
@@ -467,7 +481,8 @@ impl<O: Online> PointOfSale<O> {
                 if !objections.is_empty() && !order.override_stored_rule {
                     return Err(SellError::Objected { objections, cause });
                 }
-                lines
+                // A program in the older form would reject a slip with lines.
+                slips.summary(sale.program).map_or_else(Vec::new, |_| lines)
             }
         };
         let paper = PaperSale {
@@ -480,7 +495,6 @@ impl<O: Online> PointOfSale<O> {
         let key = self.sealing_key(slips)?;
         let slip = SignedSlip::write_lines(&paper, &lines, order.exception, by, &key, &self.env)?;
         if written.is_none() {
-            let memory = Memory::of(slips, sale.program, &sale.citizen, Some(request_id), by);
             let visit = memory.on_paper(&slip.lines(), time.now_ms);
             let own = OwnSale {
                 is_on_paper: true,
@@ -528,20 +542,10 @@ impl<O: Online> PointOfSale<O> {
         if let Err(error) = made {
             tracing::warn!(%error, "in an outage, this visit is not remembered");
         }
-        let sold = if !recorded.is_granted() {
-            Vec::new()
-        } else if verdict.lines.is_empty() {
-            order.all_lines()
-        } else {
-            SaleLine::of_answer(&verdict.lines)
-        };
-        self.journal.lock().note_verdict(
-            request_id,
-            order,
-            &verdict,
-            &sold,
-            self.online.identity(),
-        );
+        let (is_sold, by) = (recorded.is_granted(), self.online.identity());
+        self.journal
+            .lock()
+            .note_verdict(request_id, order, &verdict, is_sold, by);
     }
 
     /// Goods that are handed over under the id of an undone slip would never count.
@@ -668,11 +672,7 @@ const fn refused(rejection: Rejection) -> SellError {
 }
 
 fn conflict(message: &str) -> SellError {
-    refused(Rejection {
-        reason: Some(ErrorReason::RequestIdConflict),
-        message: message.to_owned(),
-        field: None,
-    })
+    refused(Rejection::new(ErrorReason::RequestIdConflict, message))
 }
 
 /// `Some` if there was no answer: whether the sale may have been recorded. `None` if the request was refused.

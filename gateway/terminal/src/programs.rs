@@ -20,7 +20,7 @@ impl KnownProgram {
     #[must_use]
     pub fn all_of(summaries: &[ProgramSummary]) -> Vec<Self> {
         let known = summaries.iter().map(|summary| {
-            // A program that lists no products has one, with the id of the program.
+            // An `Online` of a vendor may pass on a summary in the older form, which can list no products.
             let first = summary.products.first().map_or(&summary.id, |it| &it.id);
             Self::parse(&summary.id, first)
         });

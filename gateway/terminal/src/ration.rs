@@ -12,7 +12,7 @@ use quorate_proto::{
 };
 
 use crate::{
-    allowance::{Allowance, amount_of, counted, covers, without_scope},
+    allowance::{Allowance, counted, covers, without_scope},
     goods::Measured,
     memory::Memory,
     rules::{self, Objection},
@@ -70,7 +70,7 @@ impl Ration {
         }
     }
 
-    fn is_entitled(&self, product: ProductId) -> bool {
+    fn is_entitled(&self, product: Option<ProductId>) -> bool {
         let is_covered = self.left.iter().any(|(limit, _)| covers(limit, product));
         !self.is_refused && (is_covered || !self.is_rule_known)
     }
@@ -143,18 +143,7 @@ fn of_rule(period: &RulePeriod, holder: &Holder, memory: &Memory<'_>) -> Vec<All
     listed.retain(|it| it.limit.as_ref().is_some_and(applies));
     // The single amount is that of a rule without a list. It also bounds an unknown holder if the gateway publishes no ration for them.
     if all.is_empty() || (household.is_none() && listed.len() < all.len()) {
-        let claims = holder.reading.map(|it| it.claims).unwrap_or_default();
-        let visit = period.single_visit.then(|| Limit {
-            sales: 1,
-            ..Limit::default()
-        });
-        let single = [amount_of(rules::limit(period, claims))]
-            .into_iter()
-            .chain(visit);
-        listed.extend(single.map(|it| LimitOfPeriod {
-            limit: Some(it),
-            window_start: period.window_start,
-        }));
+        listed.extend(single_limit(period, holder));
     }
 
     let allowances = listed.into_iter().filter_map(|listed| {
@@ -176,4 +165,24 @@ fn of_rule(period: &RulePeriod, holder: &Holder, memory: &Memory<'_>) -> Vec<All
         })
     });
     allowances.collect()
+}
+
+/// Converts the `limit`, the `birth_year_limits` and the `single_visit` of a rule into a list of limits.
+fn single_limit(period: &RulePeriod, holder: &Holder) -> impl Iterator<Item = LimitOfPeriod> {
+    let claims = holder
+        .reading
+        .map(|reading| reading.claims)
+        .unwrap_or_default();
+    let mut by_year = period.birth_year_limits.iter();
+    let own = by_year
+        .find(|limit| rules::is_born_in(claims, limit.born_first, limit.born_last) == Some(true));
+    let (mut amount, mut visit) = (Limit::default(), Limit::default());
+    (amount.amount, visit.sales) = (own.map_or(period.limit, |own| own.limit).to_string(), 1);
+    let limits = [amount]
+        .into_iter()
+        .chain(period.single_visit.then_some(visit));
+    limits.map(|limit| LimitOfPeriod {
+        limit: Some(limit),
+        window_start: period.window_start,
+    })
 }

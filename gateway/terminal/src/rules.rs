@@ -1,11 +1,10 @@
-//! Applies the stored rule to a sale for which no gateway can be asked. Pure.
+//! The rules that a journal stores, their clauses about days and proxies, and the objections to a sale. Pure.
 //!
-//! An objection stops the sale unless the clerk overrules it. `ration.rs` adds what the terminal remembers of the customer.
+//! An objection stops the sale unless the clerk overrules it. `offline_rule.rs` finds the objections.
 
-use std::fmt;
-
+use derive_more::Display;
 use prost::Message as _;
-use quorate_client::{HolderError, NationalId, SaleLine, SaleRequest};
+use quorate_client::{HolderError, SaleLine, SaleRequest};
 use quorate_proto::{
     quantity::Amount,
     sale::Claims,
@@ -23,43 +22,54 @@ pub struct Review {
     pub is_rule_known: bool,
     /// Empty: nothing is known that speaks against the sale.
     pub objections: Vec<Objection>,
-    /// If the program takes lines: the most that can be left of each product before this sale, as far as a limit is known.
+    /// The most that can be left of each product before this sale, as far as a limit is known.
     pub remaining: Vec<SaleLine>,
 }
 
 /// A reason to refuse a sale for which no gateway can be asked.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Display)]
 #[non_exhaustive]
 pub enum Objection {
-    /// The ID [is mistyped](NationalId::is_mistyped). Overruling the stored rule does not lift this.
+    /// The ID [is mistyped](quorate_client::NationalId::is_mistyped). Overruling the stored rule does not lift this.
+    #[display("the ID's check digit does not match")]
     CheckDigit,
     /// The same for the person who buys for another.
+    #[display("the check digit of the buyer's ID does not match")]
     BuyerCheckDigit,
     /// This site may sell to nobody now.
+    #[display("{}", _0.text())]
     Closed(DenialReason),
     /// More units than this, which is the most that one sale may have.
+    #[display("one sale may have at most {_0}")]
     LargestSale(u32),
     /// The rule does not let another person buy on this ground.
+    #[display("{}", DenialReason::ProxyNotAllowed.text())]
     ProxyNotAllowed,
     /// It is not this person's day.
+    #[display("{}", DenialReason::NotYourDay.text())]
     NotTheirDay,
-    /// More units than this, which is the person's whole ration.
-    OverLimit(u32),
     /// The ID or card is not valid under the program. No slip is written for it.
     InvalidId(HolderError),
     /// The ID was typed, and the program requires a card.
+    #[display("{}", DenialDetail::CardNotValid.text())]
     CardRequired,
     /// The holder has no ration of one of the products, or is on hold.
+    #[display("{}", DenialDetail::NotEntitled.text())]
     NotEntitled,
     /// The customer has bought as often as the rule allows.
+    #[display("{}", DenialReason::AlreadyVisited.text())]
     AlreadyVisited,
     /// The lines count more than this, which is the most that can be left of one limit, in the program's unit.
+    #[display("at most {_0} is left of the ration")]
     OverAmount(Amount),
     /// The ledger has refused this card as blocked.
+    #[display("this card was refused as blocked")]
     CardBlocked,
     /// The ledger has said that the holder must buy at another site.
+    #[display("{}", DenialDetail::NotOwnSite.text())]
     NotOwnSite,
     /// The customer's ration is used up unless a new period has begun, and only the wall clock shows that. The clerk should check the date.
+    #[display("only this machine's clock shows that a new ration is due: check the date")]
     PeriodInDoubt,
 }
 
@@ -83,39 +93,13 @@ impl Objection {
             Self::LargestSale(_) => DenialReason::QuantityTooLarge,
             Self::ProxyNotAllowed => DenialReason::ProxyNotAllowed,
             Self::NotTheirDay => DenialReason::NotYourDay,
-            Self::OverLimit(_) | Self::NotEntitled | Self::OverAmount(_) => DenialReason::OverLimit,
+            Self::NotEntitled | Self::OverAmount(_) => DenialReason::OverLimit,
             Self::InvalidId(_) => return "INVALID_CITIZEN_ID",
             Self::CardRequired | Self::CardBlocked => DenialReason::IdSchemeNotAccepted,
             Self::AlreadyVisited => DenialReason::AlreadyVisited,
             Self::NotOwnSite => DenialReason::SiteTypeNotAllowed,
         };
         reason.short_name()
-    }
-}
-
-impl fmt::Display for Objection {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::CheckDigit => f.write_str("the ID's check digit does not match"),
-            Self::BuyerCheckDigit => {
-                f.write_str("the check digit of the buyer's ID does not match")
-            }
-            Self::Closed(reason) => f.write_str(reason.text()),
-            Self::LargestSale(most) => write!(f, "one sale may have at most {most}"),
-            Self::ProxyNotAllowed => f.write_str(DenialReason::ProxyNotAllowed.text()),
-            Self::NotTheirDay => f.write_str(DenialReason::NotYourDay.text()),
-            Self::OverLimit(limit) => write!(f, "this person's whole ration is {limit}"),
-            Self::InvalidId(error) => write!(f, "{error}"),
-            Self::CardRequired => f.write_str(DenialDetail::CardNotValid.text()),
-            Self::CardBlocked => f.write_str("this card was refused as blocked"),
-            Self::NotOwnSite => f.write_str(DenialDetail::NotOwnSite.text()),
-            Self::PeriodInDoubt => f.write_str(
-                "only this machine's clock shows that a new ration is due: check the date",
-            ),
-            Self::NotEntitled => f.write_str(DenialDetail::NotEntitled.text()),
-            Self::AlreadyVisited => f.write_str(DenialReason::AlreadyVisited.text()),
-            Self::OverAmount(left) => write!(f, "at most {left} is left of the ration"),
-        }
     }
 }
 
@@ -146,61 +130,6 @@ impl KnownRules {
     }
 }
 
-/// Reviews a sale at `at_ms`, by the period that contains that instant.
-pub(crate) fn review(sale: &SaleRequest, period: Option<&RulePeriod>, at_ms: i64) -> Review {
-    let read = |id: &NationalId| id.read(at_ms).ok().flatten();
-    let citizen = read(&sale.citizen);
-    let buyer = sale.proxy.as_ref().and_then(|it| it.buyer.as_ref());
-    let mut objections = Vec::new();
-    objections.extend(sale.citizen.is_mistyped().then_some(Objection::CheckDigit));
-    objections.extend(
-        buyer
-            .is_some_and(NationalId::is_mistyped)
-            .then_some(Objection::BuyerCheckDigit),
-    );
-    if let Some(period) = period {
-        let claims = citizen.map(|id| id.claims).unwrap_or_default();
-        objections.extend(broken_clauses(
-            period,
-            sale,
-            claims,
-            buyer.and_then(read).map(|id| id.claims),
-        ));
-    }
-    Review {
-        is_rule_known: period.is_some(),
-        objections,
-        remaining: Vec::new(),
-    }
-}
-
-/// In the order in which the ledger applies them.
-fn broken_clauses(
-    period: &RulePeriod,
-    sale: &SaleRequest,
-    claims: Claims,
-    buyer: Option<Claims>,
-) -> Vec<Objection> {
-    if period.closed() != DenialReason::Unspecified {
-        return vec![Objection::Closed(period.closed())];
-    }
-    let (limit, largest) = (limit(period, claims), period.largest_sale);
-    let clauses = [
-        (sale.quantity > largest).then_some(Objection::LargestSale(largest)),
-        (!admits_proxy(period, sale, claims)).then_some(Objection::ProxyNotAllowed),
-        (!is_their_day(period, claims, buyer)).then_some(Objection::NotTheirDay),
-        (sale.quantity > limit).then_some(Objection::OverLimit(limit)),
-    ];
-    clauses.into_iter().flatten().collect()
-}
-
-/// The person's whole ration under a rule without a list of limits.
-pub(crate) fn limit(period: &RulePeriod, claims: Claims) -> u32 {
-    let mut limits = period.birth_year_limits.iter();
-    let limit = limits.find(|it| is_born_in(claims, it.born_first, it.born_last).unwrap_or(false));
-    limit.map_or(period.limit, |it| it.limit)
-}
-
 pub(crate) fn admits_proxy(period: &RulePeriod, sale: &SaleRequest, claims: Claims) -> bool {
     sale.proxy.as_ref().is_none_or(|proxy| {
         let ground = proxy.ground.to_string();
@@ -215,7 +144,7 @@ pub(crate) fn is_their_day(period: &RulePeriod, claims: Claims, buyer: Option<Cl
 }
 
 /// `None`: the ID does not say.
-fn is_born_in(claims: Claims, first: u32, last: u32) -> Option<bool> {
+pub(crate) fn is_born_in(claims: Claims, first: u32, last: u32) -> Option<bool> {
     let year = u32::from(claims.birth_year?);
     Some(first <= year && (last == 0 || year <= last))
 }

@@ -6,10 +6,11 @@
 
 use std::{
     collections::{BTreeMap, HashMap},
+    sync::LazyLock,
     time::Duration,
 };
 
-use quorate_client::{Order, SaleLine, SaleRequest, SignedSlip, TerminalIdentity};
+use quorate_client::{SaleLine, SaleRequest, SignedSlip, TerminalIdentity};
 use quorate_link::SealingKey;
 use quorate_proto::{
     ids::{HistoryId, ProgramId, RequestId},
@@ -22,13 +23,12 @@ use crate::{
     frame::scan,
     limits::{SETTLED_KEPT, SETTLED_KEPT_MS, UPLOAD_BATCH},
     memory::Memory,
-    offline_rule::{self, Decision, Stored},
     orders::Orders,
     own_sale::{OpenSale, OwnSale},
     programs::KnownProgram,
     record::{FORMAT_PLAIN, Record, Settled},
     resend::{self, Resend},
-    rules::{KnownRules, Objection, Review},
+    rules::KnownRules,
     settlement::Settlement,
     stored_void::StoredVoid,
     undo::{Undo, UndoState},
@@ -205,70 +205,12 @@ impl Slips {
         &self.programs
     }
 
-    /// Applies the stored rule to an order that is made when this machine's clock shows `now_ms`, with what this terminal remembers of
-    /// the customer. `request_id` names the sale if it may have been made already, so that it does not count against itself.
-    #[must_use]
-    pub fn review_order(
-        &self,
-        order: &Order,
-        request_id: Option<RequestId>,
-        by: &TerminalIdentity,
-        now_ms: i64,
-    ) -> Review {
-        let time = self.ledger_time(now_ms);
-        self.decide_alone(order, request_id, by, time).review
-    }
-
-    /// Decides without a gateway. It also objects if the order fits only into a period that may not have begun.
-    pub(crate) fn decide_alone(
-        &self,
-        order: &Order,
-        request_id: Option<RequestId>,
-        by: &TerminalIdentity,
-        time: LedgerTime,
-    ) -> Decision {
-        let mut decision = self.decide(order, request_id, by, time.now_ms);
-        if let (Some(proven_ms), Ok(lines)) = (time.proven_ms, &decision.lines)
-            && decision.review.objections.is_empty()
-        {
-            let sale = &order.sale;
-            let stored = Stored {
-                program: self.summary(sale.program),
-                card_keys: self.card_keys(),
-                period: self.open_period_from(sale.program, proven_ms),
-            };
-            let customer = Memory::of(self, sale.program, &sale.citizen, request_id, by);
-            if offline_rule::was_used_up(order, lines, stored, &customer, proven_ms) {
-                decision.review.objections.push(Objection::PeriodInDoubt);
-            }
-        }
-        decision
-    }
-
     /// The first rule from this time on that lets the site sell. A closed day has no limits.
-    fn open_period_from(&self, program: ProgramId, at_ms: i64) -> Option<&RulePeriod> {
+    pub(crate) fn open_period_from(&self, program: ProgramId, at_ms: i64) -> Option<&RulePeriod> {
         self.rules(program)?.answer.periods.iter().find(|period| {
             let end_ms = period.end.as_ref().and_then(unix_ms);
             period.closed() == DenialReason::Unspecified && end_ms > Some(at_ms)
         })
-    }
-
-    /// Applies the [offline rule](offline_rule) at this time of the ledger.
-    pub(crate) fn decide(
-        &self,
-        order: &Order,
-        request_id: Option<RequestId>,
-        by: &TerminalIdentity,
-        at_ms: i64,
-    ) -> Decision {
-        let sale = &order.sale;
-        let stored = Stored {
-            program: self.summary(sale.program),
-            card_keys: self.card_keys(),
-            period: self.period_at(sale.program, at_ms),
-        };
-        let customer = Memory::of(self, sale.program, &sale.citizen, request_id, by);
-        offline_rule::decide(order, stored, &customer, at_ms)
     }
 
     /// Whether the customer of this sale has goods on a slip that waits, and that the ledger may therefore not count.
@@ -281,6 +223,13 @@ impl Slips {
     #[must_use]
     pub fn summary(&self, program: ProgramId) -> Option<&ProgramSummary> {
         self.orders.summaries.get(&program)
+    }
+
+    /// The summary by which sales are read. Journals store none for a program in the older form, so that one has no products, schemes
+    /// or exceptions.
+    pub(crate) fn described(&self, program: ProgramId) -> &ProgramSummary {
+        static OLDER_FORM: LazyLock<ProgramSummary> = LazyLock::new(ProgramSummary::default);
+        self.summary(program).unwrap_or(&OLDER_FORM)
     }
 
     /// The settlement of this sale, if it had to be stored.
@@ -362,10 +311,7 @@ impl Slips {
     }
 
     pub(crate) fn sealed_id(&self, sale: RequestId) -> Option<SealedCitizen> {
-        let of_slip = self.find(sale).map(|entry| SealedCitizen {
-            sealing_key_id: entry.slip.message().sealing_key_id.clone(),
-            sealed: entry.slip.message().sealed_citizen.clone(),
-        });
+        let of_slip = self.find(sale).map(|entry| entry.slip.sealed_citizen());
         of_slip.or_else(|| self.own_sale(sale)?.sealed.clone())
     }
 
@@ -455,11 +401,6 @@ impl Slips {
             .settlements()
             .filter(|it| it.answer.is_none() && !self.waits(it.sale));
         due.cloned().collect()
-    }
-
-    /// Whether an own sale, a visit or an answered settlement is of no more use at this time of the ledger.
-    pub(crate) fn has_expired_orders(&self, now_ms: i64) -> bool {
-        self.orders.has_expired(now_ms)
     }
 
     /// The gateways' newest key.

@@ -8,7 +8,7 @@
 use quorate_client::SignedSlip;
 use quorate_proto::{
     ids::RequestId,
-    v1::{SealedCitizen, SlipOutcome, SlipRejection, VoidRefusal, VoidRequest, VoidResponse},
+    v1::{SlipOutcome, SlipRejection, VoidRefusal, VoidRequest, VoidResponse},
 };
 
 use crate::{journal::JournalError, resend::Resend, slips::Entry};
@@ -67,16 +67,12 @@ impl Undo {
 
     /// The void, with the ID as it is sealed on the slip.
     pub(crate) fn request(&self, slip: &SignedSlip) -> VoidRequest {
-        let slip = slip.message();
         VoidRequest {
             request_id: self.request_id.to_string(),
             citizen: None,
-            program: slip.program.clone(),
-            sale_request_id: slip.request_id.clone(),
-            sealed_citizen: Some(SealedCitizen {
-                sealing_key_id: slip.sealing_key_id.clone(),
-                sealed: slip.sealed_citizen.clone(),
-            }),
+            program: slip.message().program.clone(),
+            sale_request_id: slip.message().request_id.clone(),
+            sealed_citizen: Some(slip.sealed_citizen()),
         }
     }
 

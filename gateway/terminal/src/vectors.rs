@@ -7,7 +7,7 @@ use quorate_proto::{
 };
 
 use crate::{
-    clock::{Elapsed, KnownClock},
+    clock::{Elapsed, KnownClock, LedgerTime},
     memory::Memory,
     record::Record,
     rules::{KnownRules, Objection},
@@ -76,7 +76,8 @@ pub fn decide(
         };
         slips.apply(Record::Visit(id, visit));
     }
-    let decision = slips.decide(order, None, by, at_ms);
+    let customer = Memory::of(&slips, program, citizen, None, by);
+    let decision = slips.decide(order, &customer, LedgerTime::of(at_ms));
     let objection = decision.review.objections.first();
     objection.map_or(Ok(decision.lines.unwrap_or_default()), |it| Err(*it))
 }

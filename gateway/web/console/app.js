@@ -279,9 +279,9 @@ function Devices() {
     title: `${words.newTill}: ${site.name ?? site.code}`,
     name: site.code,
     plan: () => [words.willIssue],
-    method: "IssueEnrollmentCode",
-    request: () => ({ site_code: site.code }),
-    done: ({ code, device_id: device }) => words.code(code, device),
+    method: "IssueEnrollmentCodes",
+    request: () => ({ sites: [{ site_code: site.code }] }),
+    done: ({ sites: [{ codes, error }] }) => error || words.code(codes[0].code, codes[0].device_id),
   };
   const row = (device) => html`<tr>
     <th scope="row">${device.device_id}</th><td>${time(device.enrolled_at)}</td>

@@ -61,7 +61,7 @@ const ROLES = {
   CancelOperation: "cluster",
   SuspendSite: "registrar",
   RevokeDevice: "registrar",
-  IssueEnrollmentCode: "registrar",
+  IssueEnrollmentCodes: "registrar",
 };
 
 /** A button for a change, if this console makes any and the operator may. */

@@ -12,7 +12,6 @@ const texts = words.statement;
 /** @typedef {keyof typeof texts.furtherFigures} Further */
 
 /**
- * A gateway of release 1.0.0 leaves the further ones empty.
  * @typedef {Record<Basic | "handed_over", string> & Partial<Record<Further, string>>} Figures
  */
 

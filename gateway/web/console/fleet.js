@@ -43,7 +43,7 @@ const HEALTH_OF_GATEWAY = { GATEWAY_STATE_READY: "HEALTH_OK", GATEWAY_STATE_CONN
 function gatewayRow({ name, state, public: isPublic, gone_ms: goneMs, release, started_at: startedAt, recent }) {
   const started = startedAt && `${release} · ${words.started} ${ago((Date.now() - Date.parse(startedAt)) / 1000)}`;
   return html`<tr>
-    <th scope="row">${name}<small title=${startedAt && time(startedAt)}>${started ?? (isPublic ? words.publicOnly : words.earlierRelease)}</small></th>
+    <th scope="row">${name}<small title=${startedAt && time(startedAt)}>${started ?? (isPublic ? words.publicOnly : words.noReport)}</small></th>
     <td><span class=${textOf(HEALTH_OF_GATEWAY, state)}>${textOf(words.gatewayState, state)}</span>
       ${state === "GATEWAY_STATE_GONE" && html`<small>${ago(goneMs / 1000)}</small>`}</td>
     <td class="number">${recent ? number(60 * perSecond(recent.sales)) : "–"}</td>
@@ -53,7 +53,6 @@ function gatewayRow({ name, state, public: isPublic, gone_ms: goneMs, release, s
 export function Gateways() {
   const { gateways, other_gateways_unknown: areOthersUnknown } = overview.value.status;
   return html`<section aria-labelledby="gateways"><h2 id="gateways">${words.gateways}</h2>
-    ${gateways.length === 0 && html`<p>${words.problem.earlierRelease}</p>`}
     ${areOthersUnknown && html`<p>${words.onlyOwn}</p>`}
     <${Wide} of="gateways"><table>
       <thead><tr><th scope="col">${words.name}</th><th scope="col">${words.condition}</th>

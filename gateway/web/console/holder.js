@@ -38,7 +38,7 @@ import { words } from "./words.js";
  * @property {{ entitlement: Omit<import("./corrections.js").Entitlement, "first_day">, first_day: string, dated_at?: string,
  *   card_serial: number, is_held: boolean, hold_changed_at?: string, own_site?: string, next_permit?: NextPermit }} [row]
  * @property {string} read_at
- * @property {Balance} [balance] from cluster version 6 on
+ * @property {Balance} [balance] absent for a mistyped ID
  * @property {string} holder_class
  * @property {string} rule_version
  * @property {import("./denials.js").Standing[]} standings
@@ -50,7 +50,7 @@ import { words } from "./words.js";
  * @property {string} program
  * @property {string} scheme "CARD" if a card was scanned
  * @property {number | null} card_serial of that card
- * @property {Holder | null} holder null before cluster version 5
+ * @property {Holder} holder
  * @property {Purchase[] | null} sales null without the role for them
  * @property {Record<string, string>} sites their names, by code
  * @property {"closed" | "suspended" | "unknown" | null} own_site_status of the site at which they must buy; null if it is open
@@ -242,10 +242,9 @@ export function HolderSections(props) {
   const { holder, sales } = props.found;
   const { program } = props.subject;
   const hasRegister = listsLimits(program);
-  return html`${holder?.balance && html`<${MayBuy} subject=${props.subject} balance=${holder.balance} siteStatus=${props.found.own_site_status} />`}
-    ${holder && hasRegister && html`<${Register} ...${props} holder=${holder} />`}
-    ${holder && html`<${Limits} program=${program} holder=${holder} isWide=${!hasRegister} />`}
-    ${!holder && html`<section class="wide"><p class="notice">${words.desk.needsUpgrade}</p></section>`}
+  return html`${holder.balance && html`<${MayBuy} subject=${props.subject} balance=${holder.balance} siteStatus=${props.found.own_site_status} />`}
+    ${hasRegister && html`<${Register} ...${props} holder=${holder} />`}
+    <${Limits} program=${program} holder=${holder} isWide=${!hasRegister} />
     ${sales && html`<${Sales} ...${props} sales=${sales} />`}
-    ${holder && html`<${Denials} ...${props} holder=${holder} />`}`;
+    <${Denials} ...${props} holder=${holder} />`;
 }

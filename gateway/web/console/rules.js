@@ -22,7 +22,7 @@ import { words } from "./words.js";
  * @typedef {object} Version
  * @property {import("./programs.js").Program} program
  * @property {object | null} supplement the keys that `program` cannot hold
- * @property {boolean} needs_supplement this version or the cluster's has one
+ * @property {boolean} has_own_sites this version or the cluster's ties holders to their own site
  * @property {string[]} differences
  * @property {import("./effect.js").Effect} effect
  */
@@ -101,7 +101,7 @@ const showChecked = newestOnly((/** @type {Checked | null} */ answer, failure) =
   if (isNewText && answer?.line_in_force) reveal(answer.line_in_force);
   isNewText = false;
   const wanted = answer?.wanted;
-  tryOn(wanted ? { text: answer.text, program: wanted.program, hasOwnSites: wanted.needs_supplement } : null);
+  tryOn(wanted ? { text: answer.text, program: wanted.program, hasOwnSites: wanted.has_own_sites } : null);
 });
 
 function check() {
@@ -212,16 +212,15 @@ async function postpone(from) {
  * @param {Checked} basis
  * @param {Version} version
  */
-function put(title, basis, { program, supplement, needs_supplement: isSupplemented, differences, effect }) {
+function put(title, basis, { program, supplement, differences, effect }) {
   const [immediate, source] = [isImmediate.value, chosen.value];
   const warnings = remarksOf(basis).map(({ message }) => `${words.warning}: ${message}`);
-  const request = { program, expected_version: basis.version, immediate };
   ask({
     title: `${title}: ${program.id}`,
     name: program.id,
     plan: () => [...effectLines(effect), ...differences, ...warnings, ...(immediate ? [words.immediate] : [])],
-    method: isSupplemented ? "PutSupplementedProgram" : "PutProgram",
-    request: () => (isSupplemented ? { request, ...(supplement && { supplement }) } : request),
+    method: "PutProgram",
+    request: () => ({ program, supplement: supplement ?? {}, expected_version: basis.version, immediate }),
     done({ version, awaits_approval: change }) {
       [isImmediate.value, accepted.value] = [false, []];
       if (change > 0) return words.editor.awaits(change);

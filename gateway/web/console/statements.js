@@ -49,8 +49,7 @@ import { locale, words } from "./words.js";
  */
 
 /**
- * `unsettled` is null before cluster version 7.
- * @typedef {{ code: string, lines: Line[], csv: string, unsettled: Unsettled | null }} Shop
+ * @typedef {{ code: string, lines: Line[], csv: string, unsettled: Unsettled }} Shop
  */
 
 /** Days that are shown at first: every day of the week once. */
@@ -183,7 +182,7 @@ function OneShop({ statements, product, unit }) {
     <p role="status" dir="auto">${shop && (rows.length > 0 ? html`<b>${shop.lines[0].site_name}</b> ${shop.code}` : texts.noDays)}</p>
     <${Notices} lines=${lines} />
     ${rows.length > 0 && html`<${FigureTable} of="one-shop" head=${words.report.day} rows=${rows} unit=${unit} />`}<//>
-    ${shop?.unsettled && html`<${UnsettledSales} program=${statements.program} ...${shop.unsettled} />`}`;
+    ${shop && html`<${UnsettledSales} program=${statements.program} ...${shop.unsettled} />`}`;
 }
 
 /** @param {Unsettled & { program: Program }} props */

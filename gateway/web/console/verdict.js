@@ -45,8 +45,7 @@ export function judge(overview, failure, isOld) {
     return { level: "unknown", headline, problems: [], isCurrent: false, error: failure?.message };
   }
   const { status, health, unanswered } = overview;
-  const reported = status.selling === "SELLING_UNSPECIFIED" ? ofEarlierRelease(status) : status.problems;
-  const problems = [...reported, ...silentAddresses(unanswered, reported)];
+  const problems = [...status.problems, ...silentAddresses(unanswered, status.problems)];
   const [level, headline] = headlineOf(status, problems, health);
   return { level, headline, health, problems, isCurrent: true };
 }
@@ -64,31 +63,9 @@ function headlineOf(status, problems, health) {
   if (status.gateway_cut_off) return ["stopped", "unknown"];
   if (selling === "SELLING_UNKNOWN" && problems[0].kind === "PROBLEM_KIND_CALLS_FAILING") return ["warning", "unknown"];
   if (selling !== "SELLING_YES") return ["stopped", "probablyNot"];
-  if (status.selling === "SELLING_UNSPECIFIED") return ["warning", "probably"];
   const hasSold = (status.last_sale_age_ms ?? Number.POSITIVE_INFINITY) <= SALE_AGE_MAX;
   if (problems.length > 0 || health !== "HEALTH_OK") return ["warning", hasSold ? "sellingWarned" : "readyWarned"];
   return hasSold ? ["good", "selling"] : ["idle", "ready"];
-}
-
-/**
- * A gateway of an earlier release names no problems.
- * @param {Status} status
- */
-function ofEarlierRelease({ being_restored: isRestoring, shards }) {
-  const data = shards.filter(({ shard }) => shard !== 0);
-  const lost = data.filter((shard) => !shard.leader_node).length;
-  const selling = lost === data.length ? "SELLING_NO" : "SELLING_PARTLY";
-  const leaderless = problem(
-    "PROBLEM_KIND_SHARD_WITHOUT_LEADER",
-    selling,
-    `${lost} / ${data.length}`,
-    "QuorateShardWithoutLeader",
-  );
-  return [
-    ...(isRestoring ? [problem("PROBLEM_KIND_RESTORING", "SELLING_NO", "", "RestoreUnderWay")] : []),
-    ...(lost > 0 ? [leaderless] : []),
-    problem("earlierRelease", "SELLING_YES", "", ""),
-  ];
 }
 
 /**

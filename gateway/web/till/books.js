@@ -180,9 +180,6 @@ export const isInQuestion = (sale) => (sale.isUnsure === true || sale.isUnseen =
 export const undecided = ({ books, beingSent }) =>
   books.sales.filter((it) => isInQuestion(it) && !beingSent.includes(it.requestId));
 
-/** @param {{ quantity: number }[]} sales */
-export const sumOfUnits = (sales) => sales.reduce((sum, sale) => sum + sale.quantity, 0);
-
 /**
  * Whether the till has something that the ledger lacks, or may lack.
  * @param {Books} books
@@ -247,39 +244,34 @@ export function reconciled(sale, recorded) {
   return recorded && sale.isUnsure ? { ...sale, ...found } : sale;
 }
 
-/** @param {Sale | null | undefined} sale */
-const ticketsUsed = (sale) => (sale && !sale.isUnsure && !sale.isUndone ? (sale.tickets ?? 0) : 0);
-
 /**
- * What a new state of a sale means for the held units: a sale uses its tickets up, and its undoing gives them back.
- * @param {Sale | undefined} before
- * @param {Sale | null} after
- * @returns {Change | null}
+ * The most that a sale takes from the held stock. Earlier releases have stored it as `tickets` for a sale without lines.
+ * @param {Sale} sale
  */
-export function ticketChange(before, after) {
-  const delta = ticketsUsed(before) - ticketsUsed(after);
-  return delta === 0 ? null : { method: "changeHeld", request: { product: (after ?? before)?.product, delta } };
-}
+export const heldBy = ({ held, tickets, product }) => held ?? (tickets ? [{ product, quantity: String(tickets) }] : []);
 
 /**
  * @param {Sale | null | undefined} sale
  * @param {Pick<Product, "id" | "decimals">} product
  */
 const heldUsed = (sale, product) =>
-  sale?.held && !sale.isUnsure && !sale.isUndone ? Math.min(stepsIn(sale.held, product), stepsIn(linesOf(sale), product)) : 0;
+  sale && !sale.isUnsure && !sale.isUndone ? Math.min(stepsIn(heldBy(sale), product), stepsIn(linesOf(sale), product)) : 0;
 
 /**
- * As `ticketChange`, for a sale with lines. What a settlement gives back is held again.
+ * What a new state of a sale means for the held stock: a sale uses its tickets up, and its undoing or a settlement gives them back.
  * @param {Sale | undefined} before
  * @param {Sale | null} after
  * @returns {Change[]}
  */
-export const heldChanges = (before, after) =>
-  ((after ?? before)?.held ?? []).flatMap(({ product: id }) => {
+export function heldChanges(before, after) {
+  const sale = after ?? before;
+  return (sale ? heldBy(sale) : []).flatMap(({ product: id }) => {
     const product = { id, decimals: DECIMALS_MAX };
-    const delta = heldUsed(before, product) - heldUsed(after, product);
-    return delta === 0 ? [] : [{ method: "changeHeld", request: { product: id, decimalDelta: textOf(delta, DECIMALS_MAX) } }];
+    const delta = textOf(heldUsed(before, product) - heldUsed(after, product), DECIMALS_MAX);
+    const field = sale?.lines ? { decimalDelta: delta } : { delta: Number(delta) };
+    return delta === "0" ? [] : [{ method: "changeHeld", request: { product: id, ...field } }];
   });
+}
 
 /**
  * The lines of a sale that the ledger's stock has counted.
@@ -326,7 +318,7 @@ export function shelf(books, id) {
   }
   for (const unsent of books.sales.filter((sale) => sale.undoId || sale.settleId || (isWaiting(sale) && !sale.isUndone))) {
     const sale = { ...unsent, product: lookUp(books, unsent)?.product.id ?? "" };
-    if (sale.undoId) held += heldUsed(sale, product) + (sale.product === id ? ticketsUsed(sale) : 0);
+    if (sale.undoId) held += heldUsed(sale, product);
     if (!sale.isUnsure) onHand += stepsIn(linesInLedger(sale), product) - stepsIn(sale.undoId ? [] : linesOf(sale), product);
   }
   return { onHand, held, isStopped, available: Math.max(0, onHand - held) };

@@ -1,7 +1,7 @@
 // Calls to the ledger, and what each of them shows: whether the till is connected and registered, and the time.
 
 import { compared, isAlike } from "./clock.js";
-import { aheadOfGatewayMs, call, isOverload, isUnimplemented, ONCE, refusal, watchBusy } from "./gateway.js";
+import { aheadOfGatewayMs, call, isOverload, ONCE, refusal, watchBusy } from "./gateway.js";
 import { connectionChanged } from "./machine.js";
 import { dispatch, remember, till } from "./store.js";
 
@@ -47,7 +47,7 @@ export async function ask(service, method, request, options) {
     const reason = refusal(error);
     // A lost call is no outage if another one was answered meanwhile.
     const isAlone = answers > answersBefore && till.value.isOnline;
-    const isOnline = reason !== null || isUnimplemented(error) || isOverload(error) || isAlone;
+    const isOnline = reason !== null || isOverload(error) || isAlone;
     const bars = NOT_REGISTERED.includes(reason ?? "")
       ? { isRevoked: true }
       : reason === "SITE_SUSPENDED"

@@ -6,9 +6,8 @@ import { EMPTY, edited, personIn } from "./entry.js";
 import { needsEnd, normalize, schemesIn, whole } from "./id.js";
 import { uncheckedWith, withUnchecked } from "./late.js";
 import { allowancesAt } from "./memory.js";
-import { mayOffer, offerOf, quantities } from "./offer.js";
 import { textOf } from "./quantity.js";
-import { alternativeTo, basketOf, shareLimits } from "./ration.js";
+import { alternativeTo, basketOf, mayOffer, shareLimits, units } from "./ration.js";
 import { balanceAfter, balanceBefore } from "./receipt.js";
 import { grounds, ruleNow } from "./rule.js";
 import { sharesOf } from "./shares.js";
@@ -150,7 +149,7 @@ export function chosen(state, choices) {
  * @param {number} by
  */
 export function quantityChanged(state, by) {
-  const { quantity, most } = quantities(state);
+  const { quantity, most } = units(state, basketOf(state));
   return chosen(state, { quantity: Math.max(1, Math.min(quantity + by, most)) });
 }
 
@@ -276,7 +275,7 @@ export function checked(state, { serial, answer, ...known }) {
     const isOver = shown && !isAuthorised(shown) && !state.task.texts?.some(Boolean);
     return isOver ? { customer: { ...next, asked: "" }, task: null, isInTask: false } : { customer: next };
   }
-  if (hasBasket(state) && answer.kind === "no" && answer.verdict.reason === OVER_LIMIT && !state.choices.probe) {
+  if (answer.kind === "no" && answer.verdict.reason === OVER_LIMIT && !state.choices.probe) {
     const other = alternativeTo(onSale(state.books).program, sharesOf(state, next), probeOf(state));
     if (other) return chosen(state, { probe: other.id });
   }
@@ -331,13 +330,11 @@ function openGrantOf(state, customer) {
  * @param {State} state
  */
 export function termsOf(state) {
-  if (!hasBasket(state)) {
-    const offer = offerOf(state);
-    return offer && { isDoubtful: offer.isDoubtful, asked: {}, goods: { quantity: offer.quantity, tickets: offer.tickets } };
-  }
   const basket = basketOf(state);
   if (!basket || basket.fault) return null;
   const { lines, orLess, held, isDoubtful } = basket;
+  // The ledger refuses `lines` under such a program, in a request and on a slip.
+  if (!hasBasket(state)) return { isDoubtful, asked: {}, goods: { quantity: withLines(lines).quantity, held } };
   return {
     isDoubtful,
     asked: { lines, orLess },

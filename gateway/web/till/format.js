@@ -1,6 +1,6 @@
 // Times, goods and sales in the clerk's words, for all parts of the view.
 
-import { linesOf, lookUp, onSale, productOf, takesLines, todayMs } from "./books.js";
+import { linesOf, lookUp, onSale, productOf, todayMs } from "./books.js";
 import { inZone } from "./clock.js";
 import { html as untypedHtml } from "./libraries.js";
 import { textOf } from "./quantity.js";
@@ -102,7 +102,7 @@ export function quantities(lines, withNames = lines.length > 1) {
 }
 
 /** @param {Sale} sale */
-export const soldQuantity = (sale) => (sale.lines ? quantities(sale.lines) : words.units(sale.quantity));
+export const soldQuantity = (sale) => quantities(linesOf(sale));
 
 /**
  * Empty for a basket, whose quantities name its products.
@@ -136,7 +136,6 @@ export function described(sale) {
  * @returns {string}
  */
 export function denialText({ reason, detail = 0 }) {
-  if (!takesLines(onSale(till.value.books).program)) return words.reasons[reason];
   const { notEntitled, cardBlocked, notOwnSite, usedUp, notToday, noVisitLeft } = words.ration;
   const ofDetail = [null, notEntitled, cardBlocked, notOwnSite][detail];
   return ofDetail ?? [null, usedUp, notToday, noVisitLeft][reason] ?? words.reasons[reason];

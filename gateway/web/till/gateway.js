@@ -85,9 +85,6 @@ async function leaveGateway() {
 /** Whether some attempt of a failed call may have been recorded, whatever the last one says. */
 export const mayBeRecorded = (error) => error.mayBeRecorded === true;
 
-/** Whether the gateway is of a release that lacks the method. */
-export const isUnimplemented = (error) => ConnectError.from(error).code === Code.Unimplemented;
-
 async function makeKeys(name, marking) {
   const kept = await journal.fact(name);
   if (kept) return kept;
@@ -172,19 +169,10 @@ async function openSession() {
   const opened = await answerChallenge(request);
   const { sealingKey, cardKeys, siteName, programs, expiresAt } = opened;
   // Needed while no gateway answers.
-  const all = programs.map((program) => {
-    if (program.extended) return program;
-    const { id, products, timeZone, proxyGrounds, idSchemes } = program;
-    // A program that lists no products has one, with its own id.
-    return { id, products: products.length > 0 ? products : [{ id }], timeZone, proxyGrounds, idSchemes };
-  });
-  const { id: program, ...ofDefault } = all[0];
   await journal.setFact("site", {
     name: siteName,
-    programs: all,
-    // For the page of an earlier release, after a return to it.
-    program,
-    ...ofDefault,
+    // A program that lists no products has one, with its own id.
+    programs: programs.map((program) => (program.products.length > 0 ? program : { ...program, products: [{ id: program.id }] })),
     sealingKey: { id: sealingKey.id, publicKey: sealingKey.publicKey },
     cardKeys,
   });
@@ -296,7 +284,7 @@ export async function call(name, method, request, options = {}) {
         wasSessionRefused = true;
         continue;
       }
-      if (refusal(error) !== null || isUnimplemented(error)) break;
+      if (refusal(error) !== null) break;
       if (used && !NOT_RECORDED.includes(reasonOf(error))) isUnknown = true;
       retryAt = performance.now() + pauseMs(error, attempts++);
       if (isOverload(error)) strainedAt = performance.now();

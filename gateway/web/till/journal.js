@@ -5,7 +5,7 @@
 // The fact "format" numbers what is stored; without it, the format is 1. The version of the database rises only with a format that
 // the page of an earlier release would misread, because that page cannot open it afterwards.
 
-import { heldChanges, isAuthorised, isInQuestion, isSold, isWaiting, ticketChange } from "./books.js";
+import { heldChanges, isAuthorised, isInQuestion, isSold, isWaiting } from "./books.js";
 import { expired, expiredCorrections, inDoubt, keptCorrection, undoneAmong } from "./kept.js";
 import { NOTHING, pruned, withSale } from "./memory.js";
 import { closed, emptyShift, withChange } from "./shift.js";
@@ -198,11 +198,9 @@ const withId = (change) => ({ ...change, request: { requestId: crypto.randomUUID
 /** Gives a change its request id and keeps it. Returns all that wait. */
 export const addChange = (change) => write(["facts"], (facts) => editChanges(facts, (all) => [...all, withId(change)])).then(changes);
 
-/** Replaces a change, or removes it if `next` is null. Returns all that wait. */
-export function replaceChange(requestId, next) {
-  const replace = (all) => all.map((it) => (it.request.requestId === requestId ? next : it)).filter(Boolean);
-  return write(["facts"], (facts) => editChanges(facts, replace)).then(changes);
-}
+/** Returns all changes that still wait. */
+export const removeChange = (requestId) =>
+  write(["facts"], (facts) => editChanges(facts, (all) => all.filter(({ request }) => request.requestId !== requestId))).then(changes);
 
 /** @returns {Promise<Memory>} */
 export const memory = async (tag) => (await fact(MEMORY + tag)) ?? NOTHING;
@@ -270,7 +268,7 @@ function editSale(facts, sales, requestId, edit) {
     const tag = (sale ?? read.result)?.tag;
     if (tag) editMemory(facts, tag, (memory) => withSale(memory, requestId, sale));
     editShifts(facts, (shifts) => ({ ...shifts, open: withChange(shifts.open, read.result, sale) }));
-    const changes = [ticketChange(read.result, sale), ...heldChanges(read.result, sale)].filter(Boolean);
+    const changes = heldChanges(read.result, sale);
     if (changes.length > 0) editChanges(facts, (all) => [...all, ...changes.map(withId)]);
   };
 }

@@ -41,12 +41,9 @@ export function objectionTo({ books, unchecked }, requestId) {
   // The slip has overtaken the call, which has then counted it.
   if (answer.verdict.purchases.some((it) => it.requestId === requestId)) return null;
   if (answer.kind === "no") return { answer };
-  const { remaining } = answer.verdict;
-  if (!sale.lines)
-    return sale.quantity > remaining ? { answer, left: { product: sale.product, quantity: `${remaining}` } } : null;
   const program = lookUp(books, sale)?.program;
   const isLifted = program?.exceptions?.some((it) => it.ground === sale.exception && it.liftsLimits);
-  const left = program && !isLifted && shortfall(program, sale.lines, answer.verdict);
+  const left = program && !isLifted && shortfall(program, linesOf(sale), answer.verdict);
   return left ? { answer, left } : null;
 }
 

@@ -5,16 +5,15 @@
 import { isSold, withLines } from "./books.js";
 import { msOf } from "./clock.js";
 
-/** @import { Allowance, Limit, Memory, Period, Remembered, Sale, Standing, Told, Verdict } from "./types.js" */
+/** @import { Allowance, Limit, Memory, Period, Remembered, Sale, Told, Verdict } from "./types.js" */
 
-/** `DenialReason` and `DenialDetail` of the contract. */
-const PROGRAM_CLOSED = 4;
+/** `DenialDetail` of the contract. */
 const CARD_NOT_VALID = 2;
 const NOT_OWN_SITE = 3;
 
 /** How long the till remembers if it knows no rule: as long as a slip can be recorded. */
 const WITHOUT_RULE_MS = 35 * 86_400_000;
-/** How long a refusal holds if the gateway does not say. */
+/** How long a refusal holds that release 1.0.0 has stored without its end. */
 const REFUSAL_MS = 14 * 86_400_000;
 /** A verdict lists the sales of its window for at least this time back, and at most so many. */
 const LISTED_MS = 29 * 86_400_000;
@@ -56,11 +55,9 @@ export const withCounted = ({ sales, told }, sale) => ({
  * @returns {Memory}
  */
 export function withVerdict(memory, verdict, isUnsent) {
-  const { decidedAt, holderClass, members, purchases } = verdict;
-  const isBlocked = verdict.detail === CARD_NOT_VALID;
-  const allowances = verdict.allowances?.length ? verdict.allowances : allowancesOfOlderGateway(verdict);
-  const saysNothing = verdict.reason === PROGRAM_CLOSED || !(allowances.length > 0 || isBlocked || holderClass);
-  if (!decidedAt || saysNothing || msOf(decidedAt) < (memory.told?.atMs ?? 0)) return memory;
+  const { decidedAt, holderClass, members, purchases, allowances } = verdict;
+  // The verdict of a closed program has no allowances, and must not end a refusal.
+  if (!decidedAt || !allowances?.length || msOf(decidedAt) < (memory.told?.atMs ?? 0)) return memory;
   const standings = allowances.map(({ limit, allowed, remaining, windowStart = decidedAt, windowEnd = decidedAt }) => {
     return { limit, allowed, remaining, fromMs: msOf(windowStart), untilMs: msOf(windowEnd) };
   });
@@ -79,6 +76,7 @@ export function withVerdict(memory, verdict, isUnsent) {
     .map(({ requestId, soldAt, product, quantity, lines }) => {
       return { requestId, soldAtMs: msOf(soldAt), product, quantity, ...(lines?.length && withLines(lines)) };
     });
+  const isBlocked = verdict.detail === CARD_NOT_VALID;
   const told = { atMs: msOf(decidedAt), holderClass, members, isBlocked, standings, counted, undone, others };
   return { sales, told: verdict.detail === NOT_OWN_SITE ? { ...told, isElsewhere: true } : told };
 }
@@ -108,28 +106,7 @@ export function asCounted({ purchases, windowStart, decidedAt }, sale, isUnsent)
 export const plainLimit = (amount) => ({ amount, sales: 0, classes: [], products: [], perMember: false });
 
 /**
- * The standings of a verdict. One in the older form has a single amount in their place.
- * @param {Verdict} verdict
- * @returns {Standing[]}
- */
-export function standingsOf({ standings = [], holderClass, limit, remaining, windowStart, windowEnd }) {
-  if (standings.length > 0 || holderClass || !windowStart) return standings;
-  return [
-    { limit: plainLimit(`${limit}`), allowed: `${limit}`, remaining: `${remaining}`, windowStart, windowEnd, tightest: true },
-  ];
-}
-
-/**
- * A gateway of release 1.0.0 sends no allowances. It ends a rolling window every night, but what is used up stays so for longer.
- * @param {Verdict} verdict
- */
-const allowancesOfOlderGateway = (verdict) =>
-  standingsOf(verdict).map((it) =>
-    it.tightest && Number(it.remaining) === 0 ? { ...it, windowEnd: verdict.nextEligibleTime ?? it.windowEnd } : it,
-  );
-
-/**
- * The allowances of the ledger's last answer that still hold. The defaults are for gateways and journals of release 1.0.0.
+ * The allowances of the ledger's last answer that still hold. The defaults are for what release 1.0.0 has stored.
  * @param {Told | undefined} told
  * @param {number} nowMs
  */

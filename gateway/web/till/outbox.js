@@ -5,7 +5,7 @@ import { hasWrongTime, isExplained, msOf } from "./clock.js";
 import { ask } from "./connection.js";
 import { undone } from "./counter.js";
 import { problemText } from "./format.js";
-import { isUnimplemented, ownKeys, refusal } from "./gateway.js";
+import { ownKeys, refusal } from "./gateway.js";
 import * as journal from "./journal.js";
 import { limitMs } from "./line.js";
 import { learned, noted } from "./machine.js";
@@ -13,7 +13,7 @@ import { sign, signedBytes, timestamp } from "./slip.js";
 import { dispatch, now, remember, till } from "./store.js";
 import { explain, words } from "./words.js";
 
-/** @import { Change, Correction, Line, Problem, ProductStock, Sale, Slip } from "./types.js" */
+/** @import { Change, Correction, Line, Problem, Sale, Slip } from "./types.js" */
 
 /** `SlipOutcome` and `VoidRefusal` of the contract. */
 const REJECTED = 4;
@@ -301,11 +301,9 @@ async function sendChange({ method, request, wasSent }) {
   try {
     answer = await ask("Stock", method, request);
   } catch (error) {
-    const isUnknown = isUnimplemented(error) || refusal(error) === "INVALID_FIELD";
-    if (method === "changeHeld" && isUnknown && !request.decimalDelta) return setHeldInstead(request);
     dispatch(noted, `${words.changeRefused}: ${explain(finalRefusal(error))}`);
   }
-  const changes = await journal.replaceChange(request.requestId, null);
+  const changes = await journal.removeChange(request.requestId);
   const { stock } = till.value.books;
   if (answer && stock) {
     const others = stock.products.filter((it) => it.product !== answer.stock?.product);
@@ -313,18 +311,4 @@ async function sendChange({ method, request, wasSent }) {
   }
   dispatch(learned, { changes });
   if (wasSent && answer?.repeatedAnswer) dispatch(noted, words.wasRecorded);
-}
-
-/**
- * A cluster before version 3 can only set the held units. The number is kept first, so that every try sends the same.
- * @param {Change["request"]} request
- * @returns {Promise<void>}
- */
-async function setHeldInstead({ requestId, product, delta = 0 }) {
-  /** @type {{ products: ProductStock[] }} */
-  const { products } = await ask("Stock", "getStock", {});
-  const held = Math.max(0, (products.find((it) => it.product === product)?.held ?? 0) + delta);
-  const change = { method: "setHeld", request: { requestId, product, held } };
-  await journal.replaceChange(requestId, change);
-  await sendChange(change);
 }

@@ -1,6 +1,6 @@
 // When the till reads the stock and the site's sales, and when it loads its page again. Pure.
 
-import { isAuthorised, isSold, isUndecided, isWaiting, linesOf, listed, lookUp } from "./books.js";
+import { heldBy, isAuthorised, isSold, isUndecided, isWaiting, linesOf, listed, lookUp } from "./books.js";
 import { DECIMALS_MAX, stepsIn, stepsOf } from "./quantity.js";
 
 /** @import { Sale, State } from "./types.js" */
@@ -62,7 +62,7 @@ export const isListBehind = (state) => state.books.listing?.unlisted !== totalsO
  */
 export function isListDue(state) {
   const { listing } = state.books;
-  if (!listing) return state.books.sales.some((sale) => isOpen(sale) || sale.tickets || sale.held?.length);
+  if (!listing) return state.books.sales.some((sale) => isOpen(sale) || heldBy(sale).length > 0);
   // The undone sale may be one of this till, which must then give its tickets back and forget it.
   if (listing.undone !== totalsOf(state).undone) return state.books.sales.length > 0;
   if (!isListBehind(state) || !listed(state).some(isOpen)) return false;

@@ -1,11 +1,12 @@
-// What the till offers for a basket: the limits of the customer at the counter, and whether the basket fits them.
+// What the till offers: the limits of the customer at the counter, and whether the basket fits them.
+//
+// Under a program that takes no lines, the basket has one line, whose quantity the clerk chooses with + and −.
 
-import { linesOf, onSale, productOf, shelf } from "./books.js";
-import { mayOffer } from "./offer.js";
+import { heldBy, linesOf, onSale, productOf, shelf, takesLines } from "./books.js";
 import { decide, isPeriodInDoubt } from "./offline-rule.js";
 import { readQuantity, scaled, stepsIn, summed, textOf } from "./quantity.js";
-import { mistypedIds, ruleNow } from "./rule.js";
-import { AMOUNT_DECIMALS, covers, holderOf, isForAll, salesIn, sharesOf, stepsLeft } from "./shares.js";
+import { limitOf, mistypedIds, ruleNow } from "./rule.js";
+import { AMOUNT_DECIMALS, covers, holderOf, isForAll, salesIn, sharesOf, standingsOf, stepsLeft } from "./shares.js";
 
 /** @import { Share } from "./shares.js" */
 /** @import { Limit, Line, Product, Program, State, Verdict } from "./types.js" */
@@ -14,6 +15,8 @@ import { AMOUNT_DECIMALS, covers, holderOf, isForAll, salesIn, sharesOf, stepsLe
 const PIECES_OFFERED_MAX = 10;
 /** Products of one sale. */
 const LINES_MAX = 6;
+/** Units that + can choose if the rule is not known. */
+const UNITS_WITHOUT_RULE_MAX = 99;
 
 /**
  * @typedef {object} Basket
@@ -23,6 +26,7 @@ const LINES_MAX = 6;
  * @property {number | null} remaining Steps of the active product that fit beside the other lines. Null: no rule is known.
  * @property {number} most Those of them that one sale may have.
  * @property {Share[]} shares
+ * @property {boolean} [isKnown] The shares come from the ledger or from today's rule, and not from a limit that was seen earlier.
  * @property {Line[]} bought What was bought here that the ledger has not counted.
  * @property {boolean} isLifted An exception lifts the limits.
  * @property {boolean} isGuessed The limits depend on a class or a household that the till does not know.
@@ -35,6 +39,17 @@ const LINES_MAX = 6;
  */
 
 /**
+ * Whether the customer at the counter can be offered anything. A suspended site sells nothing on a slip, and a slip has no ID that the
+ * ledger would refuse: only Korean numbers can be right without a matching check digit.
+ * @param {State} state
+ */
+export function mayOffer(state) {
+  const { customer, books } = state;
+  const mayWriteSlip = () => !books.isSuspended && mistypedIds(state).every((id) => id.scheme === "KR-RRN");
+  return !books.isRevoked && (customer?.answer.kind === "yes" || (customer?.answer.kind === "unanswered" && mayWriteSlip()));
+}
+
+/**
  * Null: nothing can be sold.
  * @param {State} state
  * @returns {Basket | null}
@@ -44,18 +59,24 @@ export function basketOf(state) {
   if (!customer || !mayOffer(state)) return null;
   if (customer.unsure) {
     // Its slip repeats the request, so that the ledger records only one of them.
-    const { lines = [], orLess = false, held = [] } = customer.unsure;
+    const [lines, held, orLess] = [linesOf(customer.unsure), heldBy(customer.unsure), customer.unsure.orLess === true];
     const flags = { isLifted: false, isGuessed: false, isEntitled: true, isDoubtful: false };
     return { lines, orLess, held, remaining: null, most: 0, shares: [], bought: [], denial: 0, fault: null, ...flags };
   }
-  const hasVerdict = "verdict" in customer.answer;
+  const [hasVerdict, rule] = ["verdict" in customer.answer, ruleNow(state)];
   const product = activeProduct(state, sharesOf(state, customer));
   const written = { product, exception: choices.exception, lines: writtenLines(state), orLess: false };
   const first = decide(written, state, customer);
   const { takesAll, fault } = formOf(state, product, first.isLifted ? 0 : first.most);
   const decision = takesAll ? decide({ ...written, orLess: true }, state, customer) : first;
-  const { lines, shares, remaining, most, denial, isLifted, isEntitled } = decision;
-  const needsDate = denial === 0 && isPeriodInDoubt(decision, state, customer);
+  const { shares, remaining, most, denial, isLifted, isEntitled } = decision;
+  const toldAtMs = shares.find((share) => share.toldAtMs)?.toldAtMs;
+  const isKnown = hasVerdict || Boolean(toldAtMs || (rule && !rule.closed));
+  const onShelf = onSale(state.books);
+  const lines = takesLines(onShelf.program)
+    ? decision.lines
+    : [{ product: onShelf.product.id, quantity: String(units(state, { most, isKnown }).quantity) }];
+  const needsDate = denial === 0 && isPeriodInDoubt({ lines, isLifted }, state, customer);
   return {
     lines,
     orLess: takesAll && Boolean(product.decimals),
@@ -63,16 +84,33 @@ export function basketOf(state) {
     remaining,
     most,
     shares,
+    isKnown,
     bought: summed(salesIn(shares).flatMap(linesOf)),
     isLifted,
-    isGuessed: !hasVerdict && !decision.isRefused && !holderOf(customer) && !(ruleNow(state)?.limits ?? []).every(isForAll),
-    toldAtMs: shares.find((it) => it.toldAtMs)?.toldAtMs,
+    isGuessed: !hasVerdict && !decision.isRefused && !holderOf(customer) && !(rule?.limits ?? []).every(isForAll),
+    toldAtMs,
     isEntitled,
     denial,
     fault: fault ?? (hasVerdict && decision.isBeyondAnswer ? "beyondRation" : decision.isTooLarge ? "tooLarge" : null),
     needsDate,
     isDoubtful: needsDate || denial !== 0 || mistypedIds(state).length > 0,
   };
+}
+
+/**
+ * Under a program that takes no lines: the quantity on the screen, and the largest that + can choose.
+ * @param {State} state
+ * @param {Pick<Basket, "most" | "isKnown"> | null} basket Null: there is no answer yet.
+ */
+export function units(state, basket) {
+  const { customer, choices } = state;
+  if (customer?.unsure) return { quantity: customer.unsure.quantity, most: customer.unsure.quantity };
+  const largest = ruleNow(state)?.largestSale || UNITS_WITHOUT_RULE_MAX;
+  const verdict = customer?.answer.kind === "yes" ? customer.answer.verdict : undefined;
+  // If nothing fits, a clerk who overrules the till sells the usual ration.
+  const usual = Math.max(1, Math.min(basket?.most || (verdict?.remaining ?? limitOf(state, customer?.reading)), largest));
+  const most = basket?.isKnown ? usual : largest;
+  return { quantity: Math.min(choices.quantity ?? usual, most), most };
 }
 
 /**
@@ -95,8 +133,10 @@ const writtenLines = ({ books, choices, decimalMark }) =>
  */
 function formOf(state, product, most) {
   const { books, choices, decimalMark } = state;
-  const written = onSale(books)
-    .program.products.filter(({ id }) => choices.amounts[id]?.trim())
+  const { program } = onSale(books);
+  if (!takesLines(program)) return { takesAll: false, fault: null };
+  const written = program.products
+    .filter(({ id }) => choices.amounts[id]?.trim())
     .map((it) => readQuantity(choices.amounts[it.id], it, decimalMark));
   const wrong = written.find((steps) => typeof steps === "string" || steps < 0);
   if (wrong) return { takesAll: false, fault: typeof wrong === "string" ? wrong : "quantity" };
@@ -167,8 +207,8 @@ export function rowsOf(state) {
  * @param {Line[]} lines
  * @param {Verdict} verdict
  */
-export function shortfall(program, lines, { standings = [] }) {
-  const shares = standings.map(({ limit, remaining }) => ({ limit, left: scaled(remaining, AMOUNT_DECIMALS) }));
+export function shortfall(program, lines, verdict) {
+  const shares = standingsOf(verdict).map(({ limit, remaining }) => ({ limit, left: scaled(remaining, AMOUNT_DECIMALS) }));
   const products = lines.flatMap((line) => program.products.filter(({ id }) => id === line.product));
   const short = products.find((product) => {
     const others = lines.filter((line) => line.product !== product.id);

@@ -1,11 +1,10 @@
 // What a receipt says of the ration: what is left after a sale, and when there is more. Pure.
 
-import { linesOf, lookUp, onSale, takesLines } from "./books.js";
+import { linesOf, lookUp, onSale } from "./books.js";
 import { msOf } from "./clock.js";
-import { offerOf } from "./offer.js";
 import { scaled, textOf } from "./quantity.js";
 import { basketOf } from "./ration.js";
-import { AMOUNT_DECIMALS, counted, less } from "./shares.js";
+import { AMOUNT_DECIMALS, counted, less, standingsOf } from "./shares.js";
 
 /** @import { Balance, Books, Limit, Line, Sale, State, Timestamp, Verdict } from "./types.js" */
 
@@ -38,21 +37,17 @@ function renewsMs({ books, nowMs }, program, { limit, windowEnd }) {
 }
 
 /**
- * The balance of the customer at the counter, as far as the till knows it. Undefined: it knows no rule.
+ * The balance of the customer at the counter, as far as the till knows it. Undefined: it has guessed the limits.
  * @param {State} state
  * @returns {Balance | undefined}
  */
 export function balanceBefore(state) {
   const { program } = onSale(state.books);
   const isUnchecked = state.customer?.answer.kind !== "yes";
-  if (!takesLines(program)) {
-    const shares = [{ before: String(offerOf(state)?.remaining ?? 0), renewsMs: renewsMs(state, program.id, {}) }];
-    return state.books.rules[program.id] || !isUnchecked ? { shares, isUnchecked } : undefined;
-  }
   const basket = basketOf(state);
   if (!basket || basket.isGuessed) return undefined;
   const shares = basket.shares
-    .filter((it) => it.allowed > 0n)
+    .filter((share) => basket.isKnown && share.allowed > 0n)
     .map(({ limit, allowed, left, fromMs }) => ({
       limit,
       fromMs,
@@ -64,14 +59,14 @@ export function balanceBefore(state) {
 }
 
 /**
- * What some lines of a sale count towards a limit. In the older form, a sale has whole units and a ration has no `limit`.
+ * What some lines of a sale count towards a limit. Earlier releases have stored some balances without their `limit`.
  * @param {Books} books
  * @param {Sale} sale
  * @param {Line[]} lines
  * @param {Limit | undefined} limit
  */
 function used(books, sale, lines, limit) {
-  const program = sale.lines && lookUp(books, sale)?.program;
+  const program = lookUp(books, sale)?.program;
   return program ? counted(program, lines, limit) : scaled(lines[0].quantity, AMOUNT_DECIMALS);
 }
 
@@ -82,17 +77,15 @@ function used(books, sale, lines, limit) {
  * @param {Verdict} verdict
  * @returns {Balance}
  */
-export function balanceAfter(state, sale, { standings = [], remaining, windowEnd, nextEligibleTime }) {
-  /** @type {{ limit?: Limit, allowed?: string, remaining: string, windowStart?: Timestamp, windowEnd?: Timestamp }[]} */
-  const all = sale.lines ? standings : [{ remaining: String(remaining), windowEnd }];
-  const shares = all.map((share) => ({
+export function balanceAfter(state, sale, verdict) {
+  const shares = standingsOf(verdict).map((share) => ({
     limit: share.limit,
     fromMs: share.windowStart && msOf(share.windowStart),
     allowed: share.allowed,
     before: exact(scaled(share.remaining, AMOUNT_DECIMALS) + used(state.books, sale, linesOf(sale), share.limit)),
     renewsMs: renewsMs(state, sale.program, share),
   }));
-  return { shares, nextMs: nextEligibleTime && msOf(nextEligibleTime) };
+  return { shares, nextMs: verdict.nextEligibleTime && msOf(verdict.nextEligibleTime) };
 }
 
 /**

@@ -11,7 +11,7 @@ const NOT_YOUR_DAY = 2;
 const PROXY_NOT_ALLOWED = 6;
 
 /**
- * The rule in force. Undefined: the gateway is of an earlier release, or has not answered for two weeks.
+ * The rule in force. Undefined: no gateway has answered for two weeks.
  * @param {State} state
  */
 export const ruleNow = ({ books, nowMs }) =>

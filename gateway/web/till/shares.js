@@ -4,11 +4,11 @@
 
 import { isSold, isTheirs, isWaiting, linesOf, onSale, takesLines, todayMs } from "./books.js";
 import { hasWrongTime, msOf } from "./clock.js";
-import { allowancesAt, asCounted, isAmong, plainLimit, standingsOf } from "./memory.js";
+import { allowancesAt, asCounted, isAmong, plainLimit } from "./memory.js";
 import { scaled, stepsIn } from "./quantity.js";
 import { limitOf, ruleNow } from "./rule.js";
 
-/** @import { Customer, Limit, Line, Product, Program, Remembered, State, Timestamp, Verdict } from "./types.js" */
+/** @import { Customer, Limit, Line, Product, Program, Remembered, Standing, State, Timestamp, Verdict } from "./types.js" */
 
 export const AMOUNT_DECIMALS = 12;
 /** @param {string} text */
@@ -26,6 +26,9 @@ export const ONE = exact("1");
  * @property {bigint} left
  * @property {number} [toldAtMs] When the ledger gave the earlier answer that it comes from.
  */
+
+/** `visit: single` of a rule in the older form. */
+const ONE_VISIT = { ...plainLimit(""), sales: 1 };
 
 /**
  * The limits of the customer, and what is left of each.
@@ -65,6 +68,20 @@ export function sharesOf(state, customer) {
 }
 
 /**
+ * The standings of a verdict. A verdict in the older form has one figure in their place, for the amount and the visit together.
+ * @param {Verdict} verdict
+ * @param {boolean} [hasSingleVisit] by the stored rule
+ * @returns {Standing[]}
+ */
+export function standingsOf({ standings = [], holderClass, limit, remaining, windowStart, windowEnd }, hasSingleVisit) {
+  if (standings.length > 0 || holderClass || !limit) return standings;
+  const amount = { limit: plainLimit(`${limit}`), allowed: `${limit}`, remaining: `${remaining}`, windowStart, windowEnd };
+  return hasSingleVisit
+    ? [amount, { ...amount, limit: ONE_VISIT, allowed: "1", remaining: remaining > 0 ? "1" : "0" }]
+    : [amount];
+}
+
+/**
  * What a verdict leaves after the slips that it has not counted in full.
  * @param {State} state
  * @param {Customer} customer
@@ -73,7 +90,7 @@ export function sharesOf(state, customer) {
  */
 function sharesByVerdict(state, customer, verdict) {
   const slips = listedSales(state, customer).filter((sale) => sale.isPaper || sale.isUnsure);
-  return standingsOf(verdict).map(({ limit, windowStart, allowed, remaining }) => {
+  return standingsOf(verdict, ruleNow(state)?.singleVisit).map(({ limit, windowStart, allowed, remaining }) => {
     /** @param {typeof slips[number]} sale */
     const lacking = (sale) => less(total(state, [sale], limit), total(state, asCounted(verdict, sale, isWaiting(sale)), limit));
     const [fromMs, granted] = [startMs(state, windowStart), exact(remaining)];
@@ -93,11 +110,9 @@ function limitsOf(state, customer) {
   if ((!rule || rule.closed) && takesLines(onSale(state.books).program)) return [];
   const { limits = [], unknownHolderLimits = [], windowStart, singleVisit } = rule ?? {};
   const amount = { limit: plainLimit(String(limitOf(state, customer.reading))), windowStart };
-  if (limits.length === 0) return singleVisit ? [amount, { limit: { ...plainLimit(""), sales: 1 }, windowStart }] : [amount];
+  if (limits.length === 0) return singleVisit ? [amount, { limit: ONE_VISIT, windowStart }] : [amount];
   if (holderClass) return limits.filter(({ limit: { classes } }) => classes.length === 0 || classes.includes(holderClass));
-  if (unknownHolderLimits.length > 0) return unknownHolderLimits;
-  // A gateway of release 1.0.0 has no limits for an unknown holder.
-  return limits.every(isForAll) ? limits : [...limits.filter(isForAll), amount];
+  return unknownHolderLimits.length > 0 ? unknownHolderLimits : limits;
 }
 
 /**
@@ -136,7 +151,7 @@ const startMs = (state, start) => (start ? msOf(start) : todayMs(state));
  * The sales from a time on. A slip with a wrong time may belong to any window.
  * @type {<One extends Remembered>(state: State, sales: One[], fromMs: number) => One[]}
  */
-export const since = ({ books }, sales, fromMs) =>
+const since = ({ books }, sales, fromMs) =>
   sales.filter(
     (it) => it.soldAtMs >= fromMs || books.slips.some((slip) => slip.requestId === it.requestId && hasWrongTime(slip)),
   );

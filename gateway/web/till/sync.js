@@ -3,7 +3,7 @@
 import { afterSale, hasUnsent, joined, onSale, reconciled, siteFrom } from "./books.js";
 import { startOfDayMs } from "./clock.js";
 import { ask, compareClocks } from "./connection.js";
-import { isUnimplemented, LONG_CALL_MS, refusal } from "./gateway.js";
+import { LONG_CALL_MS, refusal } from "./gateway.js";
 import * as journal from "./journal.js";
 import { limitMs } from "./line.js";
 import { connectionChanged, isAnswering, learned } from "./machine.js";
@@ -60,7 +60,7 @@ export async function readJournal() {
 }
 
 /**
- * Reads the rules of a program. Without an answer, as from a gateway of an earlier release, the known ones stay.
+ * Reads the rules of a program. Without an answer, the known ones stay.
  * @param {string} program
  */
 export async function readRules(program) {
@@ -68,8 +68,7 @@ export async function readRules(program) {
   try {
     const { periods } = await ask("Ration", "getRules", { program }, { timeoutMs: limitMs(LONG_CALL_MS) });
     await remember("rules", { ...till.value.books.rules, [program]: periods });
-  } catch (error) {
-    if (isUnimplemented(error)) return;
+  } catch {
     rulesAskedAt.delete(program);
     lastRead = "waiting";
   }

@@ -145,7 +145,7 @@ export function taskConfirmed(state) {
  */
 function undoing(state, { text }, sale) {
   if (!sale.isForeign) return { type: "undo", sale };
-  // A gateway of an earlier release does not name the program.
+  // The product may have been withdrawn. Only the sales of the program on sale are listed.
   const { program } = lookUp(state.books, sale) ?? onSale(state.books);
   const schemes = schemesIn(program);
   const entered = personIn({ ...EMPTY, text: normalize(text, schemes), isEnded: true }, schemes, state.nowMs);

@@ -18,7 +18,7 @@
  */
 
 /**
- * `ProgramSummary`, `IdSchemeDefinition`, `Names` and `Limit` of the contract. Only an extended program has the optional fields.
+ * `ProgramSummary`, `IdSchemeDefinition`, `Names` and `Limit` of the contract. Only an extended program fills the optional fields.
  * @typedef {object} Program
  * @property {string} id
  * @property {Product[]} products
@@ -64,8 +64,7 @@
  * @typedef {{ requestId: string, quantity: number, soldAt: Timestamp, voidedAt?: Timestamp }} Recorded
  * @typedef {Recorded & { ownSite: boolean, siteType: string, lines?: Line[], orLess?: boolean, settledAt?: Timestamp,
  *   product: string, awaitsConfirmation?: boolean, proxyGround?: string, exception?: string }} Purchase
- * @typedef {{ limit: Limit, allowed: string, remaining: string, windowStart?: Timestamp, windowEnd?: Timestamp,
- *   tightest?: boolean }} Standing
+ * @typedef {{ limit: Limit, allowed: string, remaining: string, windowStart?: Timestamp, windowEnd?: Timestamp }} Standing
  * @typedef {object} Verdict
  * @property {number} decision
  * @property {number} reason
@@ -102,7 +101,7 @@
  * @property {number} [mark] Two bytes of a keyed hash of the ID.
  * @property {{ sealingKeyId: string, sealed: Uint8Array }} [sealed] The ID, which only a gateway can read.
  * @property {string} [ground] Why another person bought for the customer.
- * @property {number} [tickets] Held units that it uses up.
+ * @property {number} [tickets] What earlier releases have stored in place of `held`, if the sale has no lines.
  * @property {boolean} [isUnsure] It was sent to the ledger, and there is no answer.
  * @property {boolean} [isUnseen] It is recorded, but no screen has permitted its goods. The clerk has not said what became of them.
  * @property {boolean} [isUncounted] It is not this till's to count in a shift: another till has finished it, or it was counted before.
@@ -114,7 +113,7 @@
  * @property {boolean} [isUndone]
  * @property {boolean} [isRefused] The ledger has refused to undo it.
  * @property {Line[]} [lines] As settled, if the program takes lines. `product` and `quantity` are the first, rounded up.
- * @property {Line[]} [held] Instead of `tickets`: the most that it takes from the held stock.
+ * @property {Line[]} [held] The most that it takes from the held stock.
  * @property {string} [exception] The ground that the clerk has stated.
  * @property {boolean} [orLess] It was granted before the quantity was known.
  * @property {boolean} [isSlipDue] It was granted without a connection. Its slip is written when the quantity is known.
@@ -292,7 +291,7 @@
 /**
  * What the clerk has chosen for a visit. It ends with that visit.
  * @typedef {object} Choices
- * @property {number | null} quantity In the older form.
+ * @property {number | null} quantity Chosen with + and −, under a program that takes no lines.
  * @property {string} ground
  * @property {string} buyer
  * @property {boolean} hasTicket
@@ -324,7 +323,7 @@
  * The site's statement. While it is being read, it has neither `lines` nor `refusal`.
  * @typedef {{ firstDate: string, lastDate: string }} Dates
  * @typedef {Record<"product" | "opening" | "received" | "adjusted" | "variance" | "sold" | "soldOnPaper" | "soldIrregular" | "soldLate"
- *   | "returned" | "closing", string> & { unsettled?: string, unsettledClosing?: string, isClosed: boolean,
+ *   | "returned" | "closing" | "unsettled" | "unsettledClosing", string> & { isClosed: boolean,
  *   isPartial: boolean }} StatementLine
  * @typedef {{ period: Dates, lines?: StatementLine[], refusal?: string | null }} Statement
  */

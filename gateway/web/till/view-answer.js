@@ -6,10 +6,8 @@ import { hasBasket, isDecided, isScreen, saleOnScreen, schemesOf, sell, takesQua
 import { faultOf } from "./entry.js";
 import * as format from "./format.js";
 import { objectionTo } from "./late.js";
-import { CONFIRM_KEY, OVERRULE_KEY, pressed } from "./machine.js";
-import { offerOf } from "./offer.js";
+import { OVERRULE_KEY, pressed } from "./machine.js";
 import { basketOf, rowsOf } from "./ration.js";
-import { ruleNow } from "./rule.js";
 import { holderOf, sharesOf } from "./shares.js";
 import { dispatch, till } from "./store.js";
 import { undoAsked } from "./tasks.js";
@@ -22,7 +20,6 @@ import { explain, words } from "./words.js";
 
 const { className, customerName, day, denialText, html, named, productName, quantities, soldQuantity, wordFor } = format;
 
-/** @import { Offer } from "./offer.js" */
 /** @import { Customer, Sale, State, Verdict } from "./types.js" */
 
 /**
@@ -42,9 +39,6 @@ const { className, customerName, day, denialText, html, named, productName, quan
 const CARDS_REQUIRED = 2;
 const NOT_ENTITLED = 1;
 const NOT_OWN_SITE = 3;
-
-/** A larger ration is shown as a number only. */
-const BOXES_MAX = 10;
 
 /** By the colour of an answer, which not everybody can see. */
 const symbols = {
@@ -122,7 +116,7 @@ function screenOf(state) {
   if (books.isRevoked) return { colour: "bad", headline: words.cannotSell, details: [words.refusals.DEVICE_REVOKED] };
   if (!customer) return withoutCustomer(state);
   const goods = !hasBasket(state) && productName(onSale(books).product);
-  const exception = hasBasket(state) && !isDecided(state) && html`<${Exception} />`;
+  const exception = !isDecided(state) && html`<${Exception} />`;
   const who = html`<span>${nameOf(state, customer)}${goods && ` · ${goods}`}</span>${exception}`;
   return { ...visitScreen(state, customer), who };
 }
@@ -143,11 +137,8 @@ function soldScreen(state, sale) {
     return { colour, headline: (isPast ? words.visit.allowed : words.ration.authorised)(soldQuantity(sale)), who, main };
   return {
     colour,
-    headline: sale.lines ? words.ration.sold(soldQuantity(sale)) : words.sold(sale.quantity),
-    details: [
-      colour === "paper" && (isBusy ? words.soldWhileBusy : words.soldOnPaper),
-      sale.tickets && words.ticketsUsed(sale.tickets),
-    ],
+    headline: words.ration.sold(soldQuantity(sale)),
+    details: [colour === "paper" && (isBusy ? words.soldWhileBusy : words.soldOnPaper)],
     rest: html`<${Receipt} sale=${sale} />`,
     main: html`<${PrintButton} />${main}`,
   };
@@ -172,9 +163,9 @@ function nameOf({ books }, customer) {
  * @returns {Screen}
  */
 function visitScreen(state, customer) {
-  const offer = hasBasket(state) ? basketOf(state) : offerOf(state);
+  const offer = basketOf(state);
   if (offer) {
-    const screen = "lines" in offer ? basketOffered(state, customer, offer) : offered(state, customer, offer);
+    const screen = basketOffered(state, customer, offer);
     const { unsure } = customer;
     const undo =
       unsure && html`<button class="later" key="undo" onClick=${() => dispatch(undoAsked, unsure)}>${words.undo}</button>`;
@@ -199,7 +190,7 @@ function visitScreen(state, customer) {
   const mayBeMistyped = detail === NOT_ENTITLED && !reading.card;
   const advice = readAgain(state) ?? (mayBeMistyped && words.ration.checkId);
   const details = [next && words.nextTime(day(msOf(next))), advice, detail === NOT_OWN_SITE && words.ration.whichSite];
-  const limits = hasBasket(state) && standings(state, sharesOf(state, customer));
+  const limits = standings(state, sharesOf(state, customer));
   return { colour: "bad", headline: denialText(answer.verdict), details, rest: [limits, purchases(answer.verdict)], main };
 }
 
@@ -217,50 +208,6 @@ function withoutCustomer(state) {
   if (fault === "script") return { headline: words.latinLetters };
   const headlines = { card: words.ration.notACard, "check-digit": words.readAgain, wrong: words.refusals.INVALID_CITIZEN_ID };
   return { colour: "bad", headline: wordFor(headlines, fault) ?? words.incomplete, main: leave(words.next) };
-}
-
-/**
- * @param {State} state
- * @param {Customer} customer
- * @param {Offer} offer
- * @returns {Screen}
- */
-function offered(state, { answer, unsure }, offer) {
-  const isPaper = answer.kind === "unanswered";
-  const key = offer.isDoubtful ? OVERRULE_KEY : CONFIRM_KEY;
-  const doubts = [
-    offer.denial && words.reasons[offer.denial],
-    offer.needsDate && words.checkDate(day(state.nowMs)),
-    !unsure && readAgain(state),
-    offer.bought && (offer.wasToday ? words.boughtToday : words.boughtBefore)(offer.bought),
-    offer.remaining === 0 && !offer.bought && (offer.toldAtMs ? words.reasons[1] : words.mayBuy(0)),
-  ].filter(Boolean);
-  const usual = isPaper ? words.unanswered : words.mayBuy(Math.min(offer.remaining, offer.most));
-  const [headline, ...details] = offer.isDoubtful ? [...doubts, isPaper && usual] : [usual, ...doubts];
-  const label = isPaper ? words.sellOnPaper : words.sell;
-  return {
-    colour: isPaper ? "paper" : "good",
-    headline: String(headline),
-    details: [
-      ...details,
-      offer.toldAtMs && words.recalled(day(offer.toldAtMs)),
-      unsure ? words.mayBeRecorded : isPaper && !ruleNow(state) && words.ruleUnknown,
-      state.entry.isEnded && html`<span class="keys">${words.notSoldYet(key)}</span>`,
-    ],
-    rest: !unsure && !offer.isDoubtful && boxes(offer),
-    main: html`<button class="main sell confirms" key="sell" onClick=${() => dispatch(sell, { overrules: offer.isDoubtful })}>
-        ${(offer.isDoubtful ? words.sellAnyway : label)(offer.quantity)}${!state.isInTask && html`<kbd>${key}</kbd>`}</button>`,
-  };
-}
-
-/**
- * One box for each unit that the customer may have. Those of this sale are filled.
- * @param {Offer} offer
- */
-function boxes({ remaining, quantity }) {
-  if (remaining > BOXES_MAX) return null;
-  const all = Array.from({ length: remaining }, (_, at) => html`<span class=${at < quantity ? "chosen" : ""}>${at + 1}</span>`);
-  return html`<div class="boxes" aria-hidden="true">${all}</div>`;
 }
 
 /**

@@ -8,7 +8,7 @@ import { goodsName, groundName, html, named } from "./format.js";
 import { hasLetters, hidden, needsEnd, whole } from "./id.js";
 import { focusCounter } from "./keyboard.js";
 import { pressed, TICKET_KEY } from "./machine.js";
-import { quantities } from "./offer.js";
+import { basketOf, units } from "./ration.js";
 import { grounds } from "./rule.js";
 import { dispatch, till } from "./store.js";
 import { words } from "./words.js";
@@ -29,37 +29,31 @@ const keyboard = () => (hasLetters(counter.schemesOf(till.value)) ? "text" : "nu
 
 export function Entry() {
   const state = till.value;
-  const { dropped } = state.choices;
+  const [{ entry, customer }, { dropped }] = [state, state.choices];
   const warning = [
     state.isClockWrong && html`<p class="warning">${words.wrongClock}</p>`,
     dropped && html`<p class="warning" role="status">${words.groundDropped(groundName(dropped))}</p>`,
   ];
-  if (counter.hasBasket(state)) {
-    const { entry, customer } = state;
-    const canBeEnded = !customer && whole(entry.text, counter.schemesOf(state)) && needsEnd(entry.text, counter.schemesOf(state));
-    // The number pad of a phone may have no Enter.
-    const end =
-      canBeEnded && html`<button class="end" onClick=${() => dispatch(pressed, "Enter")}>${words.ration.check}</button>`;
-    const { program } = onSale(state.books);
-    // A visit lists the products of its program itself.
-    const isBusy = customer || counter.isScreen(state.task);
-    const hasGoods = catalogue(state.books).length > (isBusy ? program.products.length : 1);
-    return html`<div class="entry">
-      <${IdField} />${end}${Boolean(program.cards) && html`<${CameraButton} />`}
-      <${Viewfinder} />
-      <div class="choices">${hasGoods && html`<${Goods} />`}<${Buyer} /><${Ticket} /></div>${warning}
-    </div>`;
-  }
+  const canBeEnded = !customer && whole(entry.text, counter.schemesOf(state)) && needsEnd(entry.text, counter.schemesOf(state));
+  // The number pad of a phone may have no Enter.
+  const end = canBeEnded && html`<button class="end" onClick=${() => dispatch(pressed, "Enter")}>${words.ration.check}</button>`;
+  const { program } = onSale(state.books);
+  // A basket lists the products of its program itself.
+  const isListed = customer || counter.isScreen(state.task);
+  const hasGoods = !counter.hasBasket(state) || catalogue(state.books).length > (isListed ? program.products.length : 1);
   return html`<div class="entry">
-    <${IdField} />
-    <div class="quantity" role="group" aria-label=${words.quantity}>
-      <button aria-label=${words.fewer} onClick=${() => dispatch(counter.quantityChanged, -1)}>−</button>
-      <output>${quantities(state).quantity}</output>
-      <button aria-label=${words.more} onClick=${() => dispatch(counter.quantityChanged, 1)}>+</button>
-    </div>
-    <div class="choices"><${Goods} /><${Buyer} /><${Ticket} /></div>${warning}
+    <${IdField} />${end}${Boolean(program.cards) && html`<${CameraButton} />`}${!counter.hasBasket(state) && html`<${Units} />`}
+    <${Viewfinder} />
+    <div class="choices">${hasGoods && html`<${Goods} />`}<${Buyer} /><${Ticket} /></div>${warning}
   </div>`;
 }
+
+const Units = () =>
+  html`<div class="quantity" role="group" aria-label=${words.quantity}>
+    <button aria-label=${words.fewer} onClick=${() => dispatch(counter.quantityChanged, -1)}>−</button>
+    <output>${units(till.value, basketOf(till.value)).quantity}</output>
+    <button aria-label=${words.more} onClick=${() => dispatch(counter.quantityChanged, 1)}>+</button>
+  </div>`;
 
 function IdField() {
   const state = till.value;

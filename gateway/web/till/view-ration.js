@@ -1,7 +1,7 @@
 // The answer for a basket: what is available, the button that sells, and how each limit stands.
 
 import { onSale, productOf } from "./books.js";
-import { sell } from "./counter.js";
+import { hasBasket, sell } from "./counter.js";
 import { amount, day, denialText, html, measured, named, productName, quantities } from "./format.js";
 import { CONFIRM_KEY, OVERRULE_KEY } from "./machine.js";
 import { textOf } from "./quantity.js";
@@ -72,13 +72,19 @@ export function basketOffered(state, { answer, unsure, memory }, basket) {
     bought.length > 0 && words.ration.hasBought(quantities(bought)),
     basket.isGuessed && words.ration.holderUnknown,
     unsure ? words.mayBeRecorded : isPaper && !ruleNow(state) && words.ruleUnknown,
+    // The Enter of a scanner must not look like a sale. In a field for a quantity, Enter has another use.
+    !hasBasket(state) && state.entry.isEnded && html`<span class="keys">${words.notSoldYet(keyOf(basket))}</span>`,
   ].filter(Boolean);
   const problem = fault && words.problems[fault];
   const main = problem ? html`<p class="main fault" style=${fitted(problem)}>${problem}</p>` : button(state, basket, isPaper);
   // Neither guessed limits nor those of a refused holder are the customer's ration.
-  const below = !basket.isGuessed && basket.shares.every((it) => it.allowed > 0n) && standings(state, basket.shares);
+  const isRation = basket.isKnown && !basket.isGuessed && basket.shares.every((share) => share.allowed > 0n);
+  const below = isRation && standings(state, basket.shares);
   return { colour: isPaper ? "paper" : "good", headline, details, main, below };
 }
+
+/** @param {{ isDoubtful: boolean }} basket */
+const keyOf = ({ isDoubtful }) => (isDoubtful ? OVERRULE_KEY : CONFIRM_KEY);
 
 /**
  * @param {State} state
@@ -96,7 +102,7 @@ function button(state, { lines, orLess, isDoubtful }, isPaper) {
   const text = label(quantities(lines)) + name;
   return html`<button class="main sell confirms" key="sell" style=${fitted(text)}
     onClick=${() => dispatch(sell, { overrules: isDoubtful })}>
-    ${text}${!isInTask && html`<kbd>${isDoubtful ? OVERRULE_KEY : CONFIRM_KEY}</kbd>`}</button>`;
+    ${text}${!isInTask && html`<kbd>${keyOf({ isDoubtful })}</kbd>`}</button>`;
 }
 
 /**

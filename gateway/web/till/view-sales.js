@@ -1,7 +1,6 @@
 // The sales of the site's day.
 
-import { isAuthorised, isSettleable, isSold, isUndecided, linesOf, listed, sumOfUnits, todayMs } from "./books.js";
-import { hasBasket } from "./counter.js";
+import { isAuthorised, isSettleable, isSold, isUndecided, linesOf, listed, todayMs } from "./books.js";
 import { customerName, day, groundName, html, named, quantities, soldName, soldQuantity, time, wordFor } from "./format.js";
 import { isListBehind } from "./pace.js";
 import { summed } from "./quantity.js";
@@ -28,8 +27,7 @@ export function Sales() {
     return drawn.get(sale.requestId)?.row;
   });
   // Litres and kilograms have no common sum.
-  const hasLines = hasBasket(till.value) || counted.some((sale) => sale.lines);
-  const sum = hasLines ? quantities(summed(counted.flatMap(linesOf))) : words.units(sumOfUnits(counted));
+  const sum = quantities(summed(counted.flatMap(linesOf)));
   const totals = [words.sales(counted.length), sum].filter(Boolean).join(" · ");
   const update = html`<p class="update"><small>${isListBehind(till.value) && words.listBehind}</small>
     <button onClick=${roundNow}>${words.updateList}</button></p>`;

@@ -55,9 +55,9 @@ function Product({ line }) {
   const figure = (name, text) => row(words.statement[name], `\u200e${amount(text, product.unit)}`);
   /** @param {(keyof StatementLine)[]} names */
   const figures = (...names) => names.map((name) => figure(name, String(line[name])));
-  /** @param {(keyof StatementLine)[]} names Most are 0, and the roll is narrow. An older gateway leaves some out. */
-  const parts = (...names) => figures(...names.filter((name) => Number(line[name] ?? 0) !== 0));
-  const handedOver = steps(line.sold) - steps(line.returned) - steps(line.unsettled ?? "0");
+  /** @param {(keyof StatementLine)[]} names Most are 0, and the roll is narrow. */
+  const parts = (...names) => figures(...names.filter((name) => Number(line[name]) !== 0));
+  const handedOver = steps(line.sold) - steps(line.returned) - steps(line.unsettled);
   return html`<h2>${productName(product)}</h2>
     <dl>${figures("opening", "received", "adjusted")}${parts("variance")}
       ${figures("sold")}${parts("soldOnPaper", "soldIrregular", "soldLate")}${figures("returned", "closing")}</dl>

@@ -1,6 +1,6 @@
 // The stock, and the forms beside the counter.
 
-import { hasOpenGrant, notice, onSale, shelf, takesLines } from "./books.js";
+import { hasOpenGrant, notice, onSale, shelf } from "./books.js";
 import { isScreen } from "./counter.js";
 import { decimalMark, described, html, measured, productName, unitName, wordFor } from "./format.js";
 import { CONFIRM_KEY, pressed, TASK_KEYS } from "./machine.js";
@@ -15,10 +15,10 @@ import { words } from "./words.js";
 export function Stock() {
   const { books } = till.value;
   if (!books.stock) return null;
-  const { program, product } = onSale(books);
+  const { product } = onSale(books);
   const { available, held, isStopped } = shelf(books, product.id);
   const left = product.unit ? `${unitName(product.unit)} ${words.ration.left}` : words.left;
-  const reserved = takesLines(program) ? words.ration.held(measured(held, product)) : words.held(held);
+  const reserved = words.ration.held(measured(held, product));
   return html`<p><small>${productName(product)}</small></p>
     <p class="stock"><b>${textOf(available, product.decimals).replace(".", decimalMark)}</b> ${left} ${held > 0 && html`<small>${reserved}</small>`}</p>
     ${isStopped && html`<p class="warning">${words.stopped}</p>`}

@@ -35,9 +35,9 @@ use crate::{
     error::CoreError,
     keys::{self, StateKind},
     ledger::{
-        self, BookNotes, CitizenRecord, CountedLine, FeedBounds, FeedRow, Heritage, KnownProgram,
-        RevokedKey, ShardFacts, SiteSessions, StockJournal, Totals, UnconfirmedSlip, UnsoldRequest,
-        Watermark,
+        self, BookNotes, CitizenRecord, CountedLine, FeedBounds, FeedRow, KnownProgram,
+        Predecessors, RevokedKey, ShardMeta, SiteSessions, StockJournal, Totals, UnconfirmedSlip,
+        UnsoldRequest, Watermark,
     },
     state::{ReadError, StateReader},
 };
@@ -112,7 +112,7 @@ pub struct Summarizer {
     totals: ShardTotals,
     was_split: bool,
     /// For the numbers under which outbox rows are delivered.
-    facts: ShardFacts,
+    facts: ShardMeta,
     programs: BTreeMap<ProgramId, KnownProgram>,
     records: RecordTotals,
     registers: Option<BTreeMap<ProgramId, RegisterCounts>>,
@@ -212,10 +212,10 @@ impl Summarizer {
         match kind {
             // The facts and the programs of a shard come before all rows that need them.
             Some(StateKind::Facts) => {
-                let facts: ShardFacts = codec::decode(value)?;
+                let facts: ShardMeta = codec::decode(value)?;
                 self.facts = facts.clone();
                 self.records.outbox_rows += facts.outbox_trimmed;
-                let inherited = facts.heritage.as_ref().map(Heritage::outbox_trimmed);
+                let inherited = facts.heritage.as_ref().map(Predecessors::outbox_trimmed);
                 self.records.outbox_rows += inherited.unwrap_or_default();
                 let restored = facts.restored.map(|restored| restored.outbox_rows);
                 self.records.outbox_rows += restored.unwrap_or_default();
@@ -252,7 +252,7 @@ impl Summarizer {
                     row: codec::decode(value)?,
                 };
                 match inherited {
-                    // Gateways of earlier releases cannot decode such a row, and it moves no units.
+                    // Such a row moves no units.
                     _ if delivered.row.kind == OutboxKind::Flagged => {}
                     Some(_) => audit.inherited_rows.push((source, delivered)),
                     None => audit.rows.push(delivered),
@@ -310,7 +310,7 @@ fn count_row(
     counts: &mut RegisterCounts,
     epoch: Option<PepperEpoch>,
     record: &CitizenRecord,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
 ) {
     let current = facts.peppers.map_or(PepperEpoch::FIRST, |it| it.epoch);
     let previous = facts.peppers.filter(|it| it.previous.is_some());
@@ -345,7 +345,7 @@ pub(crate) fn check(kind: Option<StateKind>, value: &[u8]) -> Result<(), DecodeE
     match kind {
         // Raft's own records.
         Some(StateKind::Applied | StateKind::LastSplit) => Ok(()),
-        Some(StateKind::Facts) => decode::<ShardFacts>(value),
+        Some(StateKind::Facts) => decode::<ShardMeta>(value),
         Some(StateKind::Program | StateKind::EarlierProgram) => decode::<Program>(value),
         Some(StateKind::ClusterView) => decode::<ClusterView>(value),
         Some(StateKind::Watermark) => decode::<Watermark>(value),

@@ -14,7 +14,7 @@ use quorate_proto::{
     ids::{CitizenKey, DeviceId, Epoch, ProgramId, RingPosition, ShardId, SiteCode, SiteKey},
     outcome::Outcome,
     portal::{PortalCall, PortalJob},
-    register::{BlockCards, Hold, statement::SetHold},
+    register::{BlockCards, Hold, update::SetHold},
     site::{KeyId, RevocationOrder, SiteRecord},
 };
 
@@ -22,7 +22,7 @@ use crate::{
     codec,
     error::CoreError,
     keys::{self, StateKind},
-    ledger::{self, CitizenRecord, ShardFacts},
+    ledger::{self, CitizenRecord, ShardMeta},
     state::{Overlay, StateReader, Writes},
 };
 
@@ -315,7 +315,7 @@ impl SiteOrders {
 struct Earlier<'s> {
     overlay: Overlay<'s>,
     shard: ShardId,
-    facts: ShardFacts,
+    facts: ShardMeta,
     done: &'s mut Reapplied,
 }
 
@@ -325,7 +325,8 @@ impl Earlier<'_> {
     }
 
     fn block_cards(&mut self, key: &[u8], block: BlockCards) -> Result<(), CoreError> {
-        let record: Option<CitizenRecord> = self.load_unchecked(key)?;
+        // The cards of a record that is set aside can be blocked too.
+        let record = ledger::load_any_record(&self.overlay, key)?;
         let serial = record.and_then(|it| it.row).map_or(0, |it| it.card_serial);
         if serial >= block.below_serial {
             return Ok(());
@@ -339,7 +340,7 @@ impl Earlier<'_> {
     }
 
     fn hold(&mut self, key: &[u8], mut order: SetHold) -> Result<(), CoreError> {
-        let row = self.load_unchecked(key)?.and_then(|it| it.row);
+        let row = ledger::load_any_record(&self.overlay, key)?.and_then(|it| it.row);
         let stored = row.and_then(|it| it.hold);
         if stored.is_some_and(|it| it.is_held || it.ordered_ms >= order.hold.ordered_ms) {
             return Ok(());
@@ -416,15 +417,6 @@ impl Earlier<'_> {
 
     fn site(&self, code: SiteCode) -> Result<Option<SiteRecord>, CoreError> {
         ledger::load(&self.overlay, &keys::site_at(&SiteKey::of(&code)))
-    }
-
-    /// Also a record that is set aside: its cards can be blocked.
-    fn load_unchecked(&self, key: &[u8]) -> Result<Option<CitizenRecord>, CoreError> {
-        let value = self.overlay.get(key)?;
-        let record = value.map(|value| codec::decode_unchecked(&value));
-        record
-            .transpose()
-            .map_err(|fault| ledger::damaged(key, fault))
     }
 
     /// Returns whether the ledger has accepted the command.

@@ -361,9 +361,7 @@ pub(crate) fn citizen_of(key: &[u8]) -> Option<CitizenKey> {
 /// One sale that the citizen record at `record_key` has no room for.
 #[must_use]
 pub fn older_sale(record_key: &[u8], request: RequestId) -> Vec<u8> {
-    let mut key = older_sales(record_key).0;
-    key.extend_from_slice(request.as_bytes());
-    key
+    with_request(older_sales(record_key).0, request)
 }
 
 /// The `[first, end)` range of the sales that the citizen record at `record_key` has no room for.
@@ -377,9 +375,7 @@ pub fn older_sales(record_key: &[u8]) -> (Vec<u8>, Vec<u8>) {
 /// The denial and the early voids of one request that the citizen record at `record_key` has no room for.
 #[must_use]
 pub fn unsold_request(record_key: &[u8], request: RequestId) -> Vec<u8> {
-    let mut key = unsold_requests(record_key).0;
-    key.extend_from_slice(request.as_bytes());
-    key
+    with_request(unsold_requests(record_key).0, request)
 }
 
 /// The `[first, end)` range of those rows.
@@ -427,17 +423,13 @@ pub fn set_aside_in(range: RingRange) -> (Vec<u8>, Vec<u8>) {
 /// The holder and the program of a key that [`citizen`] made.
 pub(crate) fn name_of_record(key: &[u8]) -> Option<RecordName> {
     let program = program_of_citizen_key(key)?;
-    let hash = [&key[1..DATA_KIND_AT], &key[DATA_KIND_AT + 1..DATA_EPOCH_AT]].concat();
-    let citizen = CitizenKey::new(hash.try_into().ok()?).in_epoch(epoch_of_citizen_key(key)?);
-    Some(RecordName::new(citizen, program))
+    Some(RecordName::new(citizen_of(key)?, program))
 }
 
 /// One slip of the citizen with this record that awaits confirmation.
 #[must_use]
 pub fn unconfirmed_slip(record_key: &[u8], request: RequestId) -> Vec<u8> {
-    let mut key = unconfirmed_slips(record_key).0;
-    key.extend_from_slice(request.as_bytes());
-    key
+    with_request(unconfirmed_slips(record_key).0, request)
 }
 
 /// The `[first, end)` range of the slips of the citizen with this record that await confirmation.
@@ -671,7 +663,7 @@ pub fn revoked_key(public_key: &[u8; 32]) -> Vec<u8> {
 /// One sale in its site's list.
 #[must_use]
 pub fn site_sale(site: &SiteKey, sold_at_ms: i64, request: RequestId) -> Vec<u8> {
-    sale_key(SITE_SALE, site, sold_at_ms, request)
+    with_request(sale_prefix(SITE_SALE, site, sold_at_ms), request)
 }
 
 /// One line of a sale in its site's list; `None`: the first.
@@ -699,7 +691,7 @@ pub fn over_quota(
     request: RequestId,
     line: Option<u8>,
 ) -> Vec<u8> {
-    let mut key = sale_key(SITE_OVER_QUOTA, site, sold_at_ms, request);
+    let mut key = with_request(sale_prefix(SITE_OVER_QUOTA, site, sold_at_ms), request);
     key.extend(line);
     key
 }
@@ -1079,53 +1071,46 @@ pub fn describe(key: &[u8]) -> String {
         Some(&[a, b, c, d]) => u32::from_be_bytes([a, b, c, d]),
         _ => 0,
     };
+    let of_shard = |what: &str| format!("{what} of shard {}", group());
+    let at =
+        |what: &str, index: usize| format!("{what} at {:02x}{:02x}…", key[index], key[index + 1]);
     match StateKind::of(key) {
-        Some(StateKind::Applied) => format!("applied point of shard {}", group()),
-        Some(StateKind::LastSplit) => format!("last split of shard {}", group()),
-        Some(StateKind::Facts) => format!("row of facts of shard {}", group()),
+        Some(StateKind::Applied) => of_shard("applied point"),
+        Some(StateKind::LastSplit) => of_shard("last split"),
+        Some(StateKind::Facts) => of_shard("row of facts"),
         Some(StateKind::Program) => {
             let id = String::from_utf8_lossy(&key[6..]);
             format!("program \"{id}\" of shard {}", group())
         }
         Some(StateKind::ClusterView) => "cluster view".to_owned(),
-        Some(StateKind::DayCounts) => format!("counts of a day of shard {}", group()),
-        Some(StateKind::ShadowCounts) => format!("counts of a shadow rule of shard {}", group()),
-        Some(StateKind::Retired) => format!("retired units of shard {}", group()),
-        Some(StateKind::Citizen) => format!("citizen record at {:02x}{:02x}…", key[1], key[2]),
-        Some(StateKind::OlderSale) => format!("older sale at {:02x}{:02x}…", key[1], key[2]),
-        Some(StateKind::Watermark) => format!("watermark of shard {}", group()),
-        Some(StateKind::Site) => format!("site record at {:02x}{:02x}…", key[2], key[3]),
-        Some(StateKind::Stock | StateKind::Shares) => {
-            format!("stock at {:02x}{:02x}…", key[2], key[3])
-        }
-        Some(StateKind::StockJournal) => {
-            format!("list of stock changes at {:02x}{:02x}…", key[2], key[3])
-        }
+        Some(StateKind::DayCounts) => of_shard("counts of a day"),
+        Some(StateKind::ShadowCounts) => of_shard("counts of a shadow rule"),
+        Some(StateKind::Retired) => of_shard("retired units"),
+        Some(StateKind::Citizen) => at("citizen record", 1),
+        Some(StateKind::OlderSale) => at("older sale", 1),
+        Some(StateKind::Watermark) => of_shard("watermark"),
+        Some(StateKind::Site) => at("site record", 2),
+        Some(StateKind::Stock | StateKind::Shares) => at("stock", 2),
+        Some(StateKind::StockJournal) => at("list of stock changes", 2),
         Some(StateKind::SiteSale | StateKind::OverQuotaSale | StateKind::CountedLine) => {
-            format!("sale of the site at {:02x}{:02x}…", key[2], key[3])
+            at("sale of the site", 2)
         }
-        Some(StateKind::DayTotals) => format!("totals of a day at {:02x}{:02x}…", key[2], key[3]),
+        Some(StateKind::DayTotals) => at("totals of a day", 2),
         Some(StateKind::FeedSwitch | StateKind::FeedBounds | StateKind::FeedRow) => {
-            format!("row of the feed of shard {}", group())
+            of_shard("row of the feed")
         }
-        Some(StateKind::Sessions) => {
-            format!("sessions of the site at {:02x}{:02x}…", key[2], key[3])
-        }
-        Some(StateKind::RevokedKey) => format!("revoked key at {:02x}{:02x}…", key[2], key[3]),
-        Some(StateKind::Outbox) => format!("outbox row of shard {}", group()),
-        Some(StateKind::UnconfirmedSlip) => {
-            format!("unconfirmed slip at {:02x}{:02x}…", key[1], key[2])
-        }
+        Some(StateKind::Sessions) => at("sessions of the site", 2),
+        Some(StateKind::RevokedKey) => at("revoked key", 2),
+        Some(StateKind::Outbox) => of_shard("outbox row"),
+        Some(StateKind::UnconfirmedSlip) => at("unconfirmed slip", 1),
         Some(StateKind::AuditEntry) => "entry of the audit log".to_owned(),
-        Some(StateKind::BookNotes) => format!("notes on the books of shard {}", group()),
+        Some(StateKind::BookNotes) => of_shard("notes on the books"),
         Some(StateKind::DeskDay | StateKind::DeskWork) => "work of the help desk".to_owned(),
         Some(StateKind::ImportGuards) => "guards of imports".to_owned(),
         Some(StateKind::Import) => "import into a register".to_owned(),
-        Some(StateKind::EarlierProgram) => format!("earlier program of shard {}", group()),
-        Some(StateKind::UnsoldRequest) => format!("older request at {:02x}{:02x}…", key[1], key[2]),
-        Some(StateKind::SetAside) => {
-            format!("note of the record at {:02x}{:02x}…", key[1], key[2])
-        }
+        Some(StateKind::EarlierProgram) => of_shard("earlier program"),
+        Some(StateKind::UnsoldRequest) => at("older request", 1),
+        Some(StateKind::SetAside) => at("note of the record", 1),
         None => format!("row of an unknown kind, {} bytes of key", key.len()),
     }
 }
@@ -1167,10 +1152,9 @@ fn position_range(prefix: &[u8], range: RingRange) -> (Vec<u8>, Vec<u8>) {
     (at(range.first()), end)
 }
 
-fn sale_key(kind: u8, site: &SiteKey, sold_at_ms: i64, request: RequestId) -> Vec<u8> {
-    let mut key = sale_prefix(kind, site, sold_at_ms);
-    key.extend_from_slice(request.as_bytes());
-    key
+fn with_request(mut prefix: Vec<u8>, request: RequestId) -> Vec<u8> {
+    prefix.extend_from_slice(request.as_bytes());
+    prefix
 }
 
 /// The prefix of sales made at this instant. Stored times are never negative; the start of a range may be, and counts

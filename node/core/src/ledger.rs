@@ -38,7 +38,7 @@ mod upkeep;
 
 pub use answer::Answerer;
 pub use batch::{apply_batch, apply_batch_unanswered};
-pub use facts::{ClockCorrection, RestoredBackup, ShardFacts, Watermark};
+pub use facts::{ClockCorrection, RestoredBackup, ShardMeta, Watermark};
 pub use holder::{
     earlier::EarlierRows,
     outside::{Outside, UnsoldRequest},
@@ -66,16 +66,16 @@ pub use sites::{
 };
 pub use upkeep::{
     erasure::Erasure,
-    heritage::Heritage,
     mending::{book_notes, changed_sales, mendings},
     merge::merge,
+    predecessors::Predecessors,
     repair::{RefillPlan, RepairFacts},
     split::estimated_bytes,
 };
 
 pub(crate) use holder::{account::add_stock_moved, history::exceeded_its_rule};
 pub(crate) use legacy::versions;
-pub(crate) use rows::{KnownProgram, damaged, load};
+pub(crate) use rows::{KnownProgram, damaged, decode, load, load_any_record};
 pub(crate) use sites::{
     books::{Book, ProductDays, mark_corrected, mark_late},
     listing::{flagged_from_ms, irregular_steps, keys_of_line},

@@ -7,6 +7,10 @@
 //! decision uses floating-point numbers; a damaged value is an error and never skipped.
 
 #![forbid(unsafe_code)]
+#![expect(
+    clippy::redundant_field_names,
+    reason = "`derive_more::Constructor` writes them"
+)]
 
 pub mod checkpoint;
 pub mod codec;

@@ -18,7 +18,7 @@ use quorate_proto::{
     backup::StoredRow,
     counts::{DayCounts, ShadowCounts, ShardTotals, SoldUnits},
     feed::FeedSwitch,
-    ids::{ClusterVersion, ProgramId, RingPosition, ShardId},
+    ids::{ProgramId, RingPosition, ShardId},
     pepper::Peppers,
     program::Program,
     ring::RingRange,
@@ -29,13 +29,12 @@ use quorate_proto::{
 
 use self::recount::Recount;
 use crate::{
-    checkpoint,
-    codec::{self, Stored},
+    checkpoint, codec,
     error::CoreError,
     keys::{self, StateKind},
     ledger::{
         self, BookNotes, CitizenRecord, CountedLine, FeedBounds, FeedRow, KnownProgram, RevokedKey,
-        ShardFacts, UnconfirmedSlip, versions,
+        ShardMeta, UnconfirmedSlip, decode,
     },
 };
 
@@ -70,8 +69,8 @@ pub struct Redistribution {
     clock_ms: i64,
     /// The earliest clock of the copies, Unix milliseconds.
     copied_ms: Option<i64>,
-    /// Those of all copies. `None`: the new cluster has an earlier version than 7.
-    notes: Option<BookNotes>,
+    /// Those of all copies.
+    notes: BookNotes,
     /// The one that was changed last.
     feed_switch: Option<FeedSwitch>,
     recount: Recount,
@@ -103,15 +102,12 @@ pub struct Remainder {
 }
 
 impl Redistribution {
-    /// Starts with the shards and the version of the new cluster.
+    /// Starts with the shards of the new cluster.
     ///
     /// # Panics
     /// There are none.
     #[must_use]
-    pub fn new(
-        shards: impl IntoIterator<Item = (ShardId, RingRange)>,
-        version: ClusterVersion,
-    ) -> Self {
+    pub fn new(shards: impl IntoIterator<Item = (ShardId, RingRange)>) -> Self {
         let new = |(shard, range)| NewShard {
             shard,
             range,
@@ -131,7 +127,7 @@ impl Redistribution {
             earlier_programs: BTreeSet::new(),
             clock_ms: 0,
             copied_ms: None,
-            notes: versions::keeps_book_notes(version).then(BookNotes::default),
+            notes: BookNotes::default(),
             feed_switch: None,
             recount: Recount::default(),
             days: BTreeMap::new(),
@@ -153,7 +149,7 @@ impl Redistribution {
     ) -> Result<(), CoreError> {
         match StateKind::of(key) {
             Some(StateKind::Facts) => {
-                let facts: ShardFacts = decode(key, value)?;
+                let facts: ShardMeta = decode(key, value)?;
                 self.totals.add(&facts.totals);
                 self.clock_ms = facts.clock_ms;
                 self.copied_ms = self.copied_ms.into_iter().chain([facts.clock_ms]).min();
@@ -200,10 +196,7 @@ impl Redistribution {
                     .unsettled
                     .extend(open.map(|it| (key.to_vec(), it)));
             }
-            Some(StateKind::BookNotes) => self
-                .notes
-                .get_or_insert_default()
-                .merge(decode(key, value)?),
+            Some(StateKind::BookNotes) => self.notes.merge(decode(key, value)?),
             Some(StateKind::EarlierProgram) => {
                 let program: Program = decode(key, value)?;
                 if self
@@ -243,8 +236,6 @@ impl Redistribution {
                 let switches = self.feed_switch.into_iter().chain([decode(key, value)?]);
                 self.feed_switch = switches.max_by_key(|it| it.since_ms);
             }
-            // Readers of an earlier version cannot tell whether they have read what is erased.
-            Some(StateKind::FeedBounds) if self.notes.is_none() => {}
             Some(StateKind::FeedBounds) => {
                 let (old, heir) = (
                     decode::<FeedBounds>(key, value)?,
@@ -321,13 +312,11 @@ impl Redistribution {
             .cloned()
             .map(KnownProgram::new)
             .collect();
-        for (key, value) in
-            std::mem::take(&mut self.recount).finish(&programs, self.notes.as_ref())?
-        {
+        for (key, value) in std::mem::take(&mut self.recount).finish(&programs, &self.notes)? {
             self.place(key, value, &mut rows)?;
         }
-        if let Some((notes, copied_ms)) = self.notes.as_mut().zip(self.copied_ms) {
-            notes.begin_restore(copied_ms);
+        if let Some(copied_ms) = self.copied_ms {
+            self.notes.begin_restore(copied_ms);
         }
         for new in &self.shards {
             let switch = self.feed_switch.as_ref().map(codec::encode);
@@ -337,7 +326,7 @@ impl Redistribution {
                 (keys::feed_bounds(new.shard), bounds),
                 (
                     keys::book_notes(new.shard),
-                    self.notes.as_ref().map(codec::encode),
+                    Some(codec::encode(&self.notes)),
                 ),
             ];
             rows.extend(
@@ -521,8 +510,4 @@ fn left_over(all: &ShardTotals, counted: &ShardTotals) -> ShardTotals {
             .map(|rows| rows.saturating_sub(counted.further_rows.unwrap_or(0)))
             .filter(|rows| *rows > 0),
     }
-}
-
-fn decode<T: Stored>(key: &[u8], value: &[u8]) -> Result<T, CoreError> {
-    codec::decode(value).map_err(|fault| ledger::damaged(key, fault))
 }

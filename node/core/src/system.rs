@@ -26,8 +26,8 @@ mod upgrade;
 use std::num::NonZeroU32;
 
 use quorate_proto::{
-    cluster::{ClusterView, SessionLimit, SettingChange, SystemCommand, SystemOutcome},
-    ids::{ClusterVersion, FoundingId, ReplicaId, ShardId, SiteType},
+    cluster::{ClusterView, SessionLimit, SettingChange, ShardInfo, SystemCommand, SystemOutcome},
+    ids::{ClusterVersion, FoundingId, NodeId, ReplicaId, ShardId, SiteType},
 };
 
 use crate::{
@@ -53,7 +53,7 @@ pub fn view(state: &dyn StateReader) -> Result<Option<ClusterView>, CoreError> {
 /// What a command does: the changed view, or `None` if nothing changes. The error is the refusal, as a sentence.
 type Decided = Result<Option<ClusterView>, String>;
 
-/// Applies one command of an entry with this version, which becomes that of a new cluster. Later on, the cluster view has
+/// Applies one command of an entry with this version, which becomes that of a new or migrated cluster. Otherwise the cluster view has
 /// the version by which commands are decided: that of the entry, or a later one if it has just risen.
 ///
 /// # Errors
@@ -132,6 +132,7 @@ fn decide(
         SystemCommand::Bootstrap { .. }
         | SystemCommand::AdoptView(_)
         | SystemCommand::ConfirmView => Ok(None),
+        SystemCommand::Migrate => Ok(upgrade::migrate(view, version)),
         SystemCommand::AdoptGoal(goal) => goal::adopt(view, goal),
         SystemCommand::RegisterNode {
             node,
@@ -295,21 +296,14 @@ fn limit_sessions(
 
 /// Notes that a shard's group exists. A late or repeated report changes nothing.
 fn shard_formed(mut view: ClusterView, shard: ShardId, replica: ReplicaId) -> Decided {
-    let info = view.shards.iter_mut().find(|info| info.shard == shard);
-    match info {
-        None => Err(format!("there is no shard {shard}")),
-        Some(info) if info.forming == Some(replica) => {
-            info.forming = None;
-            Ok(Some(view))
-        }
-        Some(_) => Ok(None),
-    }
+    let forming = &mut shard_mut(&mut view, shard)?.forming;
+    let has_formed = forming.take_if(|forming| *forming == replica).is_some();
+    Ok(has_formed.then_some(view))
 }
 
 /// Notes that a replica has its data and its vote. A late or repeated report changes nothing.
 fn replica_filled(mut view: ClusterView, shard: ShardId, replica: ReplicaId) -> Decided {
-    let info = view.shards.iter_mut().find(|info| info.shard == shard);
-    let info = info.ok_or_else(|| format!("there is no shard {shard}"))?;
+    let info = shard_mut(&mut view, shard)?;
     if !info.refilling.contains(&replica) {
         return Ok(None);
     }
@@ -323,8 +317,7 @@ fn replica_filled(mut view: ClusterView, shard: ShardId, replica: ReplicaId) -> 
 
 /// Notes that a replica which was removed has lost its vote, so that its node may delete it. A late or repeated report changes nothing.
 fn replica_left(mut view: ClusterView, shard: ShardId, replica: ReplicaId) -> Decided {
-    let info = view.shards.iter_mut().find(|info| info.shard == shard);
-    let info = info.ok_or_else(|| format!("there is no shard {shard}"))?;
+    let info = shard_mut(&mut view, shard)?;
     if info.leaving.take_if(|it| *it == replica).is_none() {
         return Ok(None);
     }
@@ -333,6 +326,18 @@ fn replica_left(mut view: ClusterView, shard: ShardId, replica: ReplicaId) -> De
         disks::forget_replaced(&mut view, shard);
     }
     Ok(Some(view))
+}
+
+fn check_known(view: &ClusterView, node: NodeId) -> Result<(), String> {
+    match view.nodes.iter().any(|info| info.id == node) {
+        true => Ok(()),
+        false => Err(format!("there is no node {node}")),
+    }
+}
+
+fn shard_mut(view: &mut ClusterView, shard: ShardId) -> Result<&mut ShardInfo, String> {
+    let info = view.shards.iter_mut().find(|info| info.shard == shard);
+    info.ok_or_else(|| format!("there is no shard {shard}"))
 }
 
 #[cfg(test)]

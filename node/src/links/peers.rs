@@ -5,13 +5,14 @@
 //! slow answers.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
+use parking_lot::Mutex;
 use quorate_link::client::LoggedCauses;
 use quorate_link::env::Env;
 use quorate_proto::ids::NodeId;
@@ -100,7 +101,7 @@ impl PeerLinks {
         for node in map.nodes() {
             let before = earlier.node(node.id);
             if before.is_some_and(|before| before.address != node.address)
-                && let Some(link) = self.links().get(&node.id)
+                && let Some(link) = self.links.lock().get(&node.id)
             {
                 link.has_moved.notify_waiters();
             }
@@ -120,21 +121,15 @@ impl PeerLinks {
     /// Waits until the newest connection has been open for [`limits::NEWCOMER_TIME`].
     pub(crate) async fn await_newcomers(&self) {
         let env = &self.headers.system.env;
-        let opened_at = |link: &Arc<Link>| Some(link.lock().as_ref()?.opened_at);
-        let newest = self.links().values().filter_map(opened_at).max();
+        let opened_at = |link: &Arc<Link>| Some(link.connection.lock().as_ref()?.opened_at);
+        let newest = self.links.lock().values().filter_map(opened_at).max();
         let until = newest.map_or(Duration::ZERO, |at| at + limits::NEWCOMER_TIME);
         env.sleep(until.saturating_sub(env.monotonic())).await;
     }
 
-    fn links(&self) -> MutexGuard<'_, BTreeMap<NodeId, Arc<Link>>> {
-        self.links
-            .lock()
-            .expect("no thread panics while it holds this lock")
-    }
-
     /// The link to a node. The first use starts connecting.
     fn link(&self, node: NodeId) -> Arc<Link> {
-        let mut links = self.links();
+        let mut links = self.links.lock();
         let link = links.entry(node).or_insert_with(|| {
             let link = Arc::new(Link {
                 connected: Arc::clone(&self.connected),
@@ -156,7 +151,7 @@ impl PeerNetwork for PeerLinks {
         let session = link.sessions_opened.fetch_add(1, Ordering::Relaxed);
         let (sender, replies) = mpsc::channel(limits::SESSION_REPLIES);
         let (outgoing, window) = {
-            let mut connection = link.lock();
+            let mut connection = link.connection.lock();
             let Some(connection) = connection.as_mut() else {
                 return Err(PeerUnreachable::new(route.node, "not connected"));
             };
@@ -202,7 +197,7 @@ impl PeerNetwork for PeerLinks {
         );
         Box::pin(async move {
             // On a line that drops large frames, the snapshot would only occupy its receiver.
-            if link.lock().is_none() {
+            if link.connection.lock().is_none() {
                 return Err(PeerUnreachable::new(node, "not connected"));
             }
             tokio::select! {
@@ -226,7 +221,7 @@ struct OpenSession {
 
 impl Drop for OpenSession {
     fn drop(&mut self) {
-        if let Some(connection) = self.link.lock().as_mut() {
+        if let Some(connection) = self.link.connection.lock().as_mut() {
             connection.replies.remove(&self.session);
         }
         if self.use_of == SessionUse::Call {
@@ -252,14 +247,8 @@ impl Drop for OpenSession {
 }
 
 impl Link {
-    fn lock(&self) -> MutexGuard<'_, Option<Connection>> {
-        self.connection
-            .lock()
-            .expect("no thread panics while it holds this lock")
-    }
-
     fn deliver(&self, reply: Envelope) {
-        let mut connection = self.lock();
+        let mut connection = self.connection.lock();
         let Some(connection) = connection.as_mut() else {
             return;
         };
@@ -298,7 +287,7 @@ async fn keep_connected(headers: Headers, node: NodeId, link: Arc<Link>) {
             ended = run_connection(&headers, node, &link, silence_max) => ended,
         };
         // Dropping the connection closes the reply queues, which ends its sessions.
-        if let Some(connection) = link.lock().take() {
+        if let Some(connection) = link.connection.lock().take() {
             link.is_lost.notify_waiters();
             if system.env.monotonic() > connection.opened_at + limits::LINK_STABLE_AFTER {
                 stalls = 0;
@@ -355,7 +344,7 @@ async fn run_connection(
         answers: Answers::default(),
     };
     let on_up = || {
-        *link.lock() = Some(Connection {
+        *link.connection.lock() = Some(Connection {
             opened_at: system.env.monotonic(),
             outgoing: outgoing.clone(),
             window: Arc::clone(&window),

@@ -15,19 +15,15 @@ use crate::limits;
 use crate::running::RunningNode;
 use crate::shard::ReplicaSet;
 
-/// Why a shard has not compared sales.
+/// No leader of a shard has compared the sales.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Unanswered {
-    #[error("the holder's shard does not answer")]
-    NoLeader,
-    #[error("the holder's shard has a node of a release before 1.2.0: upgrade it")]
-    EarlierRelease,
-}
+#[error("the holder's shard does not answer")]
+pub(super) struct Unanswered;
 
 /// The answer of a shard's leader.
 pub(super) struct Compared {
     mendings: Vec<Mending>,
-    /// `None` before cluster version 7.
+    /// `None` if the shard has no notes yet.
     pub(super) notes: Option<BookNotes>,
 }
 
@@ -53,7 +49,7 @@ pub(super) async fn sales(
         calls.push(with_shard(replicas, info, own.collect()));
     }
     let compared = join_all(calls).await;
-    let mut answers = vec![Err(Unanswered::NoLeader); sales.len()];
+    let mut answers = vec![Err(Unanswered); sales.len()];
     for ((_, places), compared) in by_shard.values().zip(compared) {
         match compared {
             Ok(compared) => {
@@ -79,46 +75,32 @@ pub(super) async fn with_shard(
         epoch: info.epoch.get(),
         sales: encoding::encode(&sales).into(),
     };
-    let mut calls = Vec::new();
-    for (_, node) in info.placed() {
-        calls.push(ask(replicas, node, request.clone()).boxed());
-    }
-    let mut why = Unanswered::NoLeader;
-    while !calls.is_empty() {
-        let Ok((answer, others)) = select_ok(calls).await else {
-            break;
-        };
-        match answer {
-            Some(compared) => return Ok(compared),
-            None => (why, calls) = (Unanswered::EarlierRelease, others),
-        }
-    }
-    Err(why)
+    let asked = |(_, node)| ask(replicas, node, request.clone()).boxed();
+    // `select_ok` needs at least one call, and every shard has a replica.
+    let (compared, _) = select_ok(info.placed().map(asked)).await?;
+    Ok(compared)
 }
 
-/// `None`: the node does not know this call. An error: it does not lead, or does not answer.
+/// Fails if the node does not lead, or does not answer.
 async fn ask(
     replicas: &ReplicaSet,
     node: NodeId,
     request: CompareSalesRequest,
-) -> Result<Option<Compared>, ()> {
+) -> Result<Compared, Unanswered> {
     let system = &replicas.system;
     let response = if node == system.this {
         answer(replicas, &request)
     } else {
         let call = system.calls.compare_sales(node, request);
         let answered = system.env.timeout(limits::COMPARISON_TIMEOUT, call).await;
-        match answered.map_err(drop)?.map_err(drop)? {
-            Some(response) => response,
-            None => return Ok(None),
-        }
+        answered.or(Err(Unanswered))?.or(Err(Unanswered))?
     };
-    let mendings = response.mendings.ok_or(())?;
-    Ok(Some(Compared {
+    let mendings = response.mendings.ok_or(Unanswered)?;
+    Ok(Compared {
         // Strictly: a gateway must not send a part of a later release's command.
-        mendings: encoding::decode("mendings", &mendings).map_err(drop)?,
+        mendings: encoding::decode("mendings", &mendings).or(Err(Unanswered))?,
         notes: codec::decode(&response.notes).ok(),
-    }))
+    })
 }
 
 impl RunningNode {

@@ -17,7 +17,6 @@ use quorate_proto::internal::{KeptSalesRequest, KeptSalesResponse};
 use quorate_proto::mending::{KeptSale, Mending};
 use tokio::sync::Semaphore;
 
-use self::compare::Unanswered;
 use self::store::Store;
 use crate::limits;
 use crate::shard::ReplicaSet;
@@ -105,23 +104,10 @@ impl Keeper {
             match answer {
                 Ok(Mending::Nothing) => done.push(kept),
                 Ok(mending) => lacking.push((kept, mending)),
-                Err(Unanswered::EarlierRelease) if self.is_overdue(&kept) => done.push(kept),
                 Err(why) => lacking.push((kept, Mending::Blocked(why.to_string()))),
             }
         }
         self.store.delete(&done).await?;
         Ok(lacking)
-    }
-
-    /// Whether a shard has erased a sale of this age, even one that had to put its clock on probation. For leaders that cannot say so.
-    fn is_overdue(&self, kept: &KeptSale) -> bool {
-        let system = &self.replicas.system;
-        let map = system.views.borrow().clone();
-        let program = map.as_ref().and_then(|it| it.program(&kept.program));
-        let kept_ms = program.map_or(quorate_core::limits::DELETION_MS, |it| {
-            it.horizons().sales_ms
-        });
-        let due_ms = kept.changed_ms() + kept_ms + 2 * quorate_core::limits::CLOCK_PROBATION_MS;
-        system.clock.unix_ms().is_ok_and(|now_ms| now_ms >= due_ms)
     }
 }

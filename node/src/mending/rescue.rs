@@ -88,8 +88,8 @@ impl Keeper {
             for info in self.shards_in(range) {
                 let notes = match compare::with_shard(&self.replicas, &info, Vec::new()).await {
                     Ok(compared) => compared.notes,
-                    Err(Unanswered::NoLeader) if self.wait(range).await => continue 'again,
-                    Err(_) => None,
+                    Err(Unanswered) if self.wait(range).await => continue 'again,
+                    Err(Unanswered) => None,
                 };
                 let since_ms = notes.and_then(|it| it.first_difference_ms(&own));
                 diverged_ms = diverged_ms.min(since_ms.unwrap_or(0));
@@ -102,7 +102,7 @@ impl Keeper {
     async fn lacking(&self, sales: &[KeptSale], range: RingRange) -> Vec<KeptSale> {
         loop {
             let answers = compare::sales(&self.replicas, sales).await;
-            if answers.contains(&Err(Unanswered::NoLeader)) && self.wait(range).await {
+            if answers.contains(&Err(Unanswered)) && self.wait(range).await {
                 continue;
             }
             let each = sales.iter().zip(answers);

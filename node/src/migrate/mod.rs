@@ -1,4 +1,5 @@
-//! Converts the data directories of stopped nodes from format 1 to today's format.
+//! Opens the data of earlier releases. `version` raises the version of a cluster. The rest converts the data directories of stopped
+//! nodes from format 1 to today's format.
 //!
 //! `format1` reads the old disks, `plan` chooses the state of each new replica, `new_disk` writes it, and `recount` checks it.
 //!
@@ -10,6 +11,7 @@ mod format1;
 mod new_disk;
 mod plan;
 mod recount;
+mod version;
 
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
@@ -19,6 +21,7 @@ use quorate_proto::ids::{NodeId, ShardId};
 
 pub use error::MigrateError;
 pub use recount::Counts;
+pub(crate) use version::{run_migration, stored_version};
 
 use crate::limits;
 use crate::storage::Contents;

@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use quorate_core::ledger::ShardFacts;
+use quorate_core::ledger::ShardMeta;
 use quorate_core::{codec, keys};
 use quorate_proto::ids::ShardId;
 use quorate_proto::storage::{HostedReplica, LogId};
@@ -61,7 +61,7 @@ impl NewDisk {
     pub(super) async fn write_replica(
         &self,
         replica: &NewReplica<'_>,
-        facts: &ShardFacts,
+        facts: &ShardMeta,
         applied: Option<LogId>,
     ) -> Result<(), MigrateError> {
         let shard = replica.old.shard;

@@ -64,7 +64,7 @@ pub(super) fn check(state: &dyn StateReader, shard: ShardId, old: &Counts) -> Re
 mod tests {
     use std::collections::BTreeMap;
 
-    use quorate_core::ledger::ShardFacts;
+    use quorate_core::ledger::ShardMeta;
     use quorate_core::{codec, keys};
 
     use super::*;
@@ -82,7 +82,7 @@ mod tests {
 
     #[test]
     fn a_sale_that_was_not_even_read_is_found() {
-        let mut facts = ShardFacts::default();
+        let mut facts = ShardMeta::default();
         facts.totals.grants = 1;
         let state = BTreeMap::from([(keys::facts(ShardId(1)), codec::encode(&facts))]);
         let found = check(&state, ShardId(1), &Counts::default());

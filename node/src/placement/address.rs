@@ -11,7 +11,6 @@ use quorate_proto::internal::NodeProcess;
 
 use crate::limits;
 use crate::system::System;
-use crate::version::can_call_back;
 
 /// What answers in this node's name.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -49,13 +48,7 @@ pub(super) async fn check(node: &NodeInfo, round: usize, system: &System) -> Fou
             _ => {}
         }
     }
-    let found = ask_witnesses(&node.address, round, system).await;
-    let is_mixed = view.is_some_and(|map| !can_call_back(map.view().cluster_version));
-    if found == Found::NoWitness && is_mixed {
-        let found = system.identify(node.id, node.address.clone()).await;
-        return judge(found, &node.address, system);
-    }
-    found
+    ask_witnesses(&node.address, round, system).await
 }
 
 /// Whether a shard would lose its majority if the new disk of `node` took the place of the `listed` one.

@@ -1,7 +1,7 @@
 //! Adds to the cluster view what no operator asks for: the id of the founding, the placement goal of the configuration, the date of the
 //! last restore or repair, and the rules of each program's time zone.
 //!
-//! All need a later cluster version than the first, so a new cluster and an upgraded one get them in the same way. When a later build knows
+//! A new cluster, an upgraded one and a migrated one get them in the same way. When a later build knows
 //! other rules for a time zone, they reach the replicas through the log, too.
 
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use quorate_proto::program::ZoneRules;
 
 use crate::limits;
 use crate::system::System;
-use crate::version::{completes_view, dates_losses, has_placement_goal};
+use crate::version::dates_losses;
 
 /// Proposes what is missing whenever this node leads the system shard. `goal`: that of the configuration. Runs until the node stops.
 pub(crate) async fn run_view_completion(system: Arc<System>, goal: PlacementGoal) {
@@ -35,17 +35,11 @@ pub(crate) async fn run_view_completion(system: Arc<System>, goal: PlacementGoal
 }
 
 fn missing(view: &ClusterView, goal: &PlacementGoal, system: &System) -> Option<SystemCommand> {
-    if !completes_view(view.cluster_version) {
-        return None;
-    }
     if view.founding.is_none() {
         let founding = FoundingId::new(system.env.random_u64().max(1));
         return Some(SystemCommand::NameFounding { founding });
     }
-    if view.goal.is_none()
-        && *goal != PlacementGoal::default()
-        && has_placement_goal(view.cluster_version)
-    {
+    if view.goal.is_none() && *goal != PlacementGoal::default() {
         return Some(SystemCommand::AdoptGoal(goal.clone()));
     }
     if view.loss_dated_ms.is_none()

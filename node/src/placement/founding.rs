@@ -94,7 +94,7 @@ async fn write_first_view(cluster: &ClusterConfig, system: &System) {
                 incarnation: 0,
                 address: node.address.clone(),
                 zone: node.zone.clone(),
-                supported: SupportedVersions::only(system.version.supported.first),
+                supported: SupportedVersions::only(system.version.supported.last),
             })
             .collect(),
     };

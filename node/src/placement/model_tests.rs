@@ -670,7 +670,7 @@ impl Model {
         match self.below(11) {
             0 => self.start(OperationKind::DrainNode { node: from }),
             1 => self.start(OperationKind::ReturnNode { node: from }),
-            2 => self.start(OperationKind::Balance),
+            2 => self.start(OperationKind::Rebalance),
             3 => self.start(OperationKind::TransferLeader { shard, to }),
             4 | 5 => self.start(OperationKind::MoveReplica(ReplicaMove { shard, from, to })),
             6 => {

@@ -434,25 +434,15 @@ mod tests {
 
     /// A shard with replicas given as `(replica, node)`.
     fn shard(id: u32, replicas: &[(u64, u64)]) -> ShardInfo {
-        let placed = replicas.iter();
-        let newest = placed.clone().map(|(replica, _)| *replica).max();
-        ShardInfo {
-            shard: ShardId::new(id),
-            range: Some(even_split(1)[0]),
-            epoch: Epoch::new(1),
-            replicas: placed
-                .map(|(replica, node)| (ReplicaId::new(*replica), NodeId::new(*node)))
-                .collect(),
-            next_replica_id: ReplicaId::new(newest.unwrap_or_default() + 1),
-            forming: None,
-            refilling: Vec::new(),
-            joining: None,
-            splitting: None,
-            chosen_leader: None,
-            pinned_leader: None,
-            leaving: None,
-            repair: None,
-        }
+        let placed = replicas
+            .iter()
+            .map(|&(replica, node)| (ReplicaId(replica), NodeId(node)));
+        ShardInfo::new(
+            ShardId(id),
+            Some(even_split(1)[0]),
+            Epoch(1),
+            placed.collect(),
+        )
     }
 
     /// Replicas 1 to 3 on nodes 1 to 3. Replica 4 on node 4 is joining, to replace the one on node 3.

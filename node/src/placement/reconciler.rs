@@ -191,10 +191,7 @@ impl Reconciler {
 
     /// Whether this replica has applied the repair of its shard, and has all its rows.
     fn is_repaired(&self, info: &ShardInfo) -> bool {
-        let facts = self
-            .group
-            .state()
-            .read(|state, _| ledger::facts(state, info.shard));
+        let facts = self.group.facts();
         matches!(facts, Some(Ok(facts)) if facts.epoch >= info.epoch && !facts.is_refilling())
     }
 

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use quorate_core::ledger::{self, ShardFacts};
+use quorate_core::ledger::ShardMeta;
 use quorate_proto::cluster::SystemCommand;
 use quorate_proto::command::{Batch, Command, CommandBody, Split};
 use quorate_proto::ids::{Epoch, NodeId};
@@ -130,12 +130,9 @@ async fn restart(
 }
 
 /// The facts of a replica. Waits while a snapshot replaces its state.
-async fn settled_facts(group: &Group, replicas: &ReplicaSet) -> Result<ShardFacts, StorageError> {
+async fn settled_facts(group: &Group, replicas: &ReplicaSet) -> Result<ShardMeta, StorageError> {
     loop {
-        if let Some(facts) = group
-            .state()
-            .read(|state, _| ledger::facts(state, group.shard()))
-        {
+        if let Some(facts) = group.facts() {
             return facts.map_err(|error| StorageError::new("repairing a shard", error));
         }
         replicas.system.env.sleep(limits::RECONCILE_RETRY).await;
@@ -143,7 +140,7 @@ async fn settled_facts(group: &Group, replicas: &ReplicaSet) -> Result<ShardFact
 }
 
 /// The splits that leave a replica with the range that its shard has in the view. Those that its log has already are refused.
-fn missed_splits(view: &ShardMap, info: &ShardInfo, facts: &ShardFacts) -> Vec<CommandBody> {
+fn missed_splits(view: &ShardMap, info: &ShardInfo, facts: &ShardMeta) -> Vec<CommandBody> {
     let others = view
         .shards()
         .iter()
@@ -159,7 +156,7 @@ fn missed_splits(view: &ShardMap, info: &ShardInfo, facts: &ShardFacts) -> Vec<C
 }
 
 /// A batch that leaves the shard's clock as it is: this node may have no other one to compare its own with.
-fn batch(bodies: Vec<CommandBody>, facts: Option<&ShardFacts>) -> Batch {
+fn batch(bodies: Vec<CommandBody>, facts: Option<&ShardMeta>) -> Batch {
     let command = |body| Command {
         epoch: Epoch(0),
         body,

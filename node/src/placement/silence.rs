@@ -14,7 +14,6 @@ use quorate_proto::ids::NodeId;
 use crate::limits;
 use crate::links::PeerLinks;
 use crate::system::System;
-use crate::version::lists_unresponsive_nodes;
 
 /// Runs until the node stops. `longest`: how long a node may be silent before it is replaced; `None`: it never is.
 pub(crate) async fn run_silence_watch(
@@ -72,8 +71,7 @@ fn unresponsive(
     };
     let others = view.nodes.iter().map(|it| it.id).filter(|it| *it != this);
     let nodes: Vec<NodeId> = others.filter(is_unresponsive).collect();
-    let is_news = lists_unresponsive_nodes(view.cluster_version) && nodes != view.unresponsive;
-    is_news.then_some(SystemCommand::NodesUnresponsive { nodes })
+    (nodes != view.unresponsive).then_some(SystemCommand::NodesUnresponsive { nodes })
 }
 
 /// What the leader of the system shard knows about the silence of other nodes.
@@ -138,7 +136,6 @@ impl Watch {
 #[cfg(test)]
 mod tests {
     use quorate_proto::cluster::NodeInfo;
-    use quorate_proto::ids::ClusterVersion;
     use quorate_proto::version::SupportedVersions;
 
     use super::*;
@@ -192,7 +189,6 @@ mod tests {
     #[test]
     fn a_new_leader_keeps_the_unresponsive_nodes_and_adds_others_after_a_while() {
         let view = ClusterView {
-            cluster_version: ClusterVersion::SECOND,
             unresponsive: vec![NodeId::new(5)],
             ..view(&[])
         };

@@ -5,10 +5,11 @@
 //! A checkpoint ends when it is released, when it is not renewed in time, or with the process.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use parking_lot::Mutex;
 use quorate_core::{CoreError, StateReader, checkpoint};
 use quorate_link::env::{Env, TaskHandle};
 use quorate_proto::counts::{ShardSummary, StockAudit};
@@ -84,7 +85,7 @@ impl Checkpoints {
             summary: Arc::default(),
             expiry: self.expiry(index),
         };
-        let kept = &mut lock(&self.inner).kept;
+        let kept = &mut self.inner.lock().kept;
         let oldest = kept.iter().min_by_key(|(_, it)| it.expiry.started_at);
         if let Some((&oldest, _)) = oldest.filter(|_| kept.len() >= limits::CHECKPOINTS_KEPT) {
             kept.remove(&oldest);
@@ -102,24 +103,24 @@ impl Checkpoints {
 
     /// Keeps a checkpoint for [`limits::CHECKPOINT_KEEP_TIME`] from now on.
     pub(crate) fn renew(&self, index: u64) {
-        if let Some(checkpoint) = lock(&self.inner).kept.get_mut(&index) {
+        if let Some(checkpoint) = self.inner.lock().kept.get_mut(&index) {
             checkpoint.expiry = self.expiry(index);
         }
     }
 
     /// Ends a checkpoint.
     pub(crate) fn release(&self, index: u64) {
-        lock(&self.inner).kept.remove(&index);
+        self.inner.lock().kept.remove(&index);
     }
 
     /// Forgets everything, because a snapshot has replaced the state.
     pub(super) fn clear(&self) {
-        *lock(&self.inner) = Inner::default();
+        *self.inner.lock() = Inner::default();
     }
 
     /// Why the state could not be read, if that has happened since the start or the last snapshot.
     pub(crate) fn unreadable(&self) -> Option<String> {
-        lock(&self.inner).unreadable.clone()
+        self.inner.lock().unreadable.clone()
     }
 
     /// The summary of the state at a checkpoint that was applied.
@@ -171,7 +172,7 @@ impl Checkpoints {
         let found = found.map_err(|error| error.to_string());
         if let Err(error) = &found {
             tracing::error!(shard = %self.shard, error, "the state cannot be read");
-            lock(&self.inner).unreadable = Some(error.clone());
+            self.inner.lock().unreadable = Some(error.clone());
         }
         Ok((found.map_err(CheckpointError::Unreadable)?, permit))
     }
@@ -180,7 +181,7 @@ impl Checkpoints {
         &self,
         index: u64,
     ) -> Result<(mpsc::Sender<Read>, Arc<OnceLock<ShardSummary>>), CheckpointError> {
-        let inner = lock(&self.inner);
+        let inner = self.inner.lock();
         let found = inner.kept.get(&index);
         let found = found.ok_or(CheckpointError::NotKept(index))?;
         Ok((found.reads.clone(), Arc::clone(&found.summary)))
@@ -192,7 +193,7 @@ impl Checkpoints {
         let timer = self.env.spawn("checkpoint expiry", async move {
             elapsed.await;
             if let Some(inner) = inner.upgrade() {
-                lock(&inner).kept.remove(&index);
+                inner.lock().kept.remove(&index);
             }
         });
         Expiry {
@@ -206,9 +207,4 @@ impl Drop for Expiry {
     fn drop(&mut self) {
         self.timer.abort();
     }
-}
-
-fn lock(inner: &Mutex<Inner>) -> MutexGuard<'_, Inner> {
-    let inner = inner.lock();
-    inner.expect("no thread panics while it holds this lock")
 }

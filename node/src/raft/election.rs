@@ -6,10 +6,10 @@
 //! Safety does not depend on any of this: openraft grants one vote at a time, only to a replica with a complete log, and reads use no
 //! lease.
 
-use std::sync::MutexGuard;
 use std::time::Duration;
 
 use openraft::raft::{TransferLeaderRequest, VoteRequest, VoteResponse};
+use parking_lot::MutexGuard;
 use quorate_link::env::Env;
 
 use super::group::Group;
@@ -32,7 +32,7 @@ pub(crate) enum Duty {
 }
 
 /// A replica's part in elections. Times are monotonic.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(super) struct Candidacy {
     /// See [`Group::allow_leading`].
     pub(super) may_lead: bool,
@@ -62,19 +62,10 @@ pub(super) struct Candidacy {
 impl Candidacy {
     pub(super) fn new(vote: Option<Vote>, env: &Env) -> Self {
         Self {
-            may_lead: false,
-            is_asleep: false,
-            handed_over: None,
-            round_trip: Duration::ZERO,
-            step: Duration::ZERO,
-            leader_round_trip: Duration::ZERO,
-            own_sync: Duration::ZERO,
             vote,
-            is_saving_vote: false,
             election_at: Some(env.monotonic()),
-            terms: 0,
-            campaigned_at: Duration::ZERO,
             jitter: jitter(env),
+            ..Self::default()
         }
     }
 
@@ -117,19 +108,13 @@ fn jitter(env: &Env) -> Duration {
 }
 
 impl Group {
-    pub(super) fn candidacy(&self) -> MutexGuard<'_, Candidacy> {
-        self.candidacy
-            .lock()
-            .expect("no thread panics while it holds this lock")
-    }
-
     /// The candidacy, brought up to date with the vote in the log.
     fn current_candidacy(&self, now: Duration) -> MutexGuard<'_, Candidacy> {
         // In this order, a vote that is saved in between is seen at least once.
         let (is_saving, vote) = (self.log.is_saving_vote(), self.log.vote());
         let is_other = |it: Vote| it.leader_id.node_id != self.replica().get();
         let follows = vote.is_some_and(|it| it.committed && is_other(it));
-        let mut it = self.candidacy();
+        let mut it = self.candidacy.lock();
         it.is_saving_vote = is_saving;
         it.note_vote(vote, follows, now);
         it
@@ -137,7 +122,7 @@ impl Group {
 
     /// The longest round trip and the step of the last check. See [`Delays`].
     pub(super) fn delays(&self) -> (Duration, Duration) {
-        let it = self.candidacy();
+        let it = self.candidacy.lock();
         (it.round_trip, it.step)
     }
 
@@ -200,7 +185,7 @@ impl Group {
 
     /// Makes a leader a follower again, so that it can campaign. After a handover, it accepts no more writes in its term.
     pub(crate) async fn step_down(&self) {
-        let handed_over = self.candidacy().handed_over;
+        let handed_over = self.candidacy.lock().handed_over;
         let Some(own) = self
             .log
             .vote()
@@ -261,11 +246,11 @@ impl Group {
             return false;
         }
         if self.leadership().borrow().here {
-            let own_sync = self.candidacy().own_sync;
+            let own_sync = self.candidacy.lock().own_sync;
             return self.is_confirmed_within(limits::ELECTION_MAX + own_sync);
         }
         let is_candidate = |own: Vote| own.leader_id.node_id == request.vote.leader_id.node_id;
-        let loyalty = self.candidacy().loyalty();
+        let loyalty = self.candidacy.lock().loyalty();
         self.was_led_within(loyalty) && !self.log.vote().is_some_and(is_candidate)
     }
 }

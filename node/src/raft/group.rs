@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -17,6 +17,9 @@ use openraft::raft::linearizable_read::LinearizerOption;
 use openraft::raft::{ClientWriteResult, ReadPolicy};
 use openraft::type_config::alias::OneshotReceiverOf;
 use openraft::{ConfigError, Raft, ServerState};
+use parking_lot::Mutex;
+use quorate_core::CoreError;
+use quorate_core::ledger::{self, ShardMeta};
 use quorate_core::version::{Logged, encode_for_log};
 use quorate_link::env::Env;
 use quorate_proto::encoding::DecodeError;
@@ -274,6 +277,11 @@ impl Group {
         &self.state
     }
 
+    /// The shard's facts as applied here. `None` while a snapshot replaces the rows.
+    pub(crate) fn facts(&self) -> Option<Result<ShardMeta, CoreError>> {
+        self.state.read(|state, _| ledger::facts(state, self.shard))
+    }
+
     /// The current leader, then every change.
     pub(crate) fn leadership(&self) -> watch::Receiver<Leadership> {
         self.leadership.clone()
@@ -301,7 +309,9 @@ impl Group {
     pub(crate) async fn submit(&self, proposal: CheckedProposal) -> Pending {
         // A leader that is cut off refuses, so that the caller knows that nothing was recorded.
         let leads = self.leadership.borrow().here;
-        if leads && !self.is_confirmed_within(limits::ELECTION_MAX) {
+        let is_cut_off = leads && !self.is_confirmed_within(limits::ELECTION_MAX);
+        // Callers repeat a refused proposal, so all their work waits until the cluster is migrated.
+        if is_cut_off || proposal.0.version < self.version.supported.first {
             return Pending(Err(Proposed::NotLeader(None)));
         }
         let (responder, outcome) = OneshotResponder::new_pair();
@@ -344,15 +354,8 @@ impl Group {
     pub(crate) fn copy_rows(
         &self,
         log_index: u64,
-        standalone: bool,
     ) -> Result<BoxStream<'static, SnapshotFrame>, StorageError> {
-        copy_rows(
-            &self.state,
-            log_index,
-            standalone,
-            &self.throttle,
-            &self.env,
-        )
+        copy_rows(&self.state, log_index, &self.throttle, &self.env)
     }
 
     /// Installs a received snapshot. Returns this replica's vote, for the sender.

@@ -21,7 +21,7 @@ impl Group {
 
     /// Sets whether this replica may become the leader. It votes for others in any case.
     pub(crate) fn allow_leading(&self, allowed: bool) {
-        self.candidacy().may_lead = allowed;
+        self.candidacy.lock().may_lead = allowed;
     }
 
     /// Asks one of these nodes to take over: the first to answer a heartbeat, of those that have the log. Returns false if this
@@ -55,7 +55,7 @@ impl Group {
         tracing::info!(shard = %self.shard(), successor, "handing over leadership");
         self.note_election();
         let term = self.leadership().borrow().term;
-        self.candidacy().handed_over = Some(term);
+        self.candidacy.lock().handed_over = Some(term);
         self.raft()
             .trigger()
             .transfer_leader(successor)
@@ -73,7 +73,7 @@ impl Group {
         if self.log.vote() == Some(from_leader) {
             self.note_election();
         }
-        if !self.candidacy().may_lead {
+        if !self.candidacy.lock().may_lead {
             return Err("this node is stopping, or its clock or disk has a fault".to_owned());
         }
         let (_, step) = self.delays();

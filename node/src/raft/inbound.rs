@@ -110,11 +110,8 @@ impl Inbound {
         group.note_leader(&request.vote);
         match group.answer_asleep(&request) {
             Some(result) => {
-                let reply = Envelope {
-                    body: Some(envelope::Body::AppendReply(append_result_to_proto(&result))),
-                    ..reply_to(&message)
-                };
-                let _ = self.replies.send(reply).await;
+                let body = envelope::Body::AppendReply(append_result_to_proto(&result));
+                reply(&self.replies, &message, body).await;
             }
             None => self.answer(message, async move { heartbeat(&group, request).await }),
         }
@@ -159,9 +156,7 @@ impl Inbound {
             while let Some(result) = results.next().await {
                 let body = match &result {
                     Ok(result) => envelope::Body::AppendReply(append_result_to_proto(result)),
-                    Err(fatal) => envelope::Body::Refused(SessionRefused {
-                        detail: fatal.to_string(),
-                    }),
+                    Err(fatal) => refused(fatal),
                 };
                 reply.body = Some(body);
                 if replies.send(reply.clone()).await.is_err() {
@@ -180,21 +175,12 @@ impl Inbound {
     ) {
         let replies = self.replies.clone();
         self.env.spawn("peer call", async move {
-            let reply = Envelope {
-                body: Some(answer.await),
-                ..reply_to(&message)
-            };
-            // If the connection is lost, the caller repeats the request on the next one.
-            let _ = replies.send(reply).await;
+            reply(&replies, &message, answer.await).await;
         });
     }
 
     async fn refuse(&self, message: &Envelope, detail: String) {
-        let reply = Envelope {
-            body: Some(refused(detail)),
-            ..reply_to(message)
-        };
-        let _ = self.replies.send(reply).await;
+        reply(&self.replies, message, refused(detail)).await;
     }
 }
 
@@ -213,6 +199,13 @@ async fn once_opened(
     let opened = openings.wait_for(|()| groups.find(shard, replica).is_some());
     drop(env.timeout(limits::ELECTION_MIN, opened).await);
     groups.find(shard, replica)
+}
+
+/// Sends the reply to a message. If the connection is lost, the caller repeats the request on the next one.
+async fn reply(replies: &mpsc::Sender<Envelope>, message: &Envelope, body: envelope::Body) {
+    let mut reply = reply_to(message);
+    reply.body = Some(body);
+    let _ = replies.send(reply).await;
 }
 
 fn reply_to(message: &Envelope) -> Envelope {

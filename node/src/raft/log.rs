@@ -127,16 +127,10 @@ impl Tail {
     }
 
     fn evict(&mut self) {
-        while self.cache_bytes > self.cache_bytes_max {
-            match self.cache.front() {
-                Some(cached) if cached.append <= self.appends_durable => self.pop_front(),
-                _ => return,
-            }
-        }
-    }
-
-    fn pop_front(&mut self) {
-        if let Some(cached) = self.cache.pop_front() {
+        let is_durable = |cached: &mut Cached| cached.append <= self.appends_durable;
+        while self.cache_bytes > self.cache_bytes_max
+            && let Some(cached) = self.cache.pop_front_if(is_durable)
+        {
             self.cache_bytes -= cached.bytes;
         }
     }
@@ -144,22 +138,17 @@ impl Tail {
     fn truncate(&mut self, last: Option<LogId>) {
         let keep_below = next_index(&last);
         self.size.truncate(keep_below);
-        while let Some(cached) = self.cache.back() {
-            if cached.entry.log_id.index < keep_below {
-                break;
-            }
+        let is_cut = |cached: &mut Cached| cached.entry.log_id.index >= keep_below;
+        while let Some(cached) = self.cache.pop_back_if(is_cut) {
             self.cache_bytes -= cached.bytes;
-            self.cache.pop_back();
         }
         self.last = last;
     }
 
     fn purge(&mut self, upto: LogId) {
-        while let Some(cached) = self.cache.front() {
-            if cached.entry.log_id.index > upto.index {
-                break;
-            }
-            self.pop_front();
+        let is_purged = |cached: &mut Cached| cached.entry.log_id.index <= upto.index;
+        while let Some(cached) = self.cache.pop_front_if(is_purged) {
+            self.cache_bytes -= cached.bytes;
         }
         self.purged = Some(upto);
         self.size.purge(upto.index);
@@ -180,6 +169,10 @@ pub(crate) struct ForgedTerm {
 /// messages.
 fn is_possible_term(known: Option<u64>, term: u64) -> bool {
     known.is_none_or(|known| term.saturating_sub(known) <= limits::TERM_STEP_MAX)
+}
+
+fn id_row(key: Vec<u8>, id: &LogId) -> RowOp {
+    RowOp::Put(key, codec::seal(&log_id_to_proto(id)))
 }
 
 fn next_index(id: &Option<LogId>) -> u64 {
@@ -280,8 +273,7 @@ impl GroupLog {
         let Some(committed) = committed else {
             return Ok(());
         };
-        let key = keys::raft::committed(self.shared.group);
-        let row = RowOp::Put(key, codec::seal(&log_id_to_proto(&committed)));
+        let row = id_row(keys::raft::committed(self.shared.group), &committed);
         let queue = &self.shared.queue;
         queue
             .write_synced("saving the committed position", row)
@@ -538,10 +530,7 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
             if let Some(committed) = tail.committed
                 && std::mem::take(&mut tail.committed_changed)
             {
-                rows.push(RowOp::Put(
-                    keys::raft::committed(self.shared.group),
-                    codec::seal(&log_id_to_proto(&committed)),
-                ));
+                rows.push(id_row(keys::raft::committed(self.shared.group), &committed));
             }
             (rows, tail.appends)
         };
@@ -582,10 +571,7 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
             let end = next_index(&tail.last).min(log_id.index + 1);
             tail.purge(log_id);
             let mut rows = self.delete_rows(first, end);
-            rows.push(RowOp::Put(
-                keys::raft::purged(self.shared.group),
-                codec::seal(&log_id_to_proto(&log_id)),
-            ));
+            rows.push(id_row(keys::raft::purged(self.shared.group), &log_id));
             rows
         };
         tracing::debug!(shard = %self.shared.group, last = log_id.index, "purged the log");

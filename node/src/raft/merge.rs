@@ -5,7 +5,7 @@
 
 use quorate_core::{CoreError, Overlay, StateReader, codec, keys, ledger};
 use quorate_proto::command::{Batch, Command, CommandBody};
-use quorate_proto::ids::{ClusterVersion, Epoch, NodeId, ReplicaId, ShardId};
+use quorate_proto::ids::{Epoch, NodeId, ReplicaId, ShardId};
 use quorate_proto::log::{EntryId, LogEntry, LogRun};
 use quorate_proto::merge::Merge;
 use quorate_proto::repair::Reopen;
@@ -83,7 +83,7 @@ pub(crate) fn merge_logs(
 fn reopen(
     overlay: &mut Overlay<'_>,
     part: ShardId,
-    committed: &ledger::ShardFacts,
+    committed: &ledger::ShardMeta,
     epoch: Epoch,
 ) -> Result<(), CoreError> {
     let reopen = committed.range.map(|range| Command {
@@ -98,7 +98,7 @@ fn reopen(
         time_ms: committed.clock_ms,
         commands: Vec::from_iter(reopen),
     };
-    ledger::apply_batch_unanswered(overlay, part, ClusterVersion::FIRST, &batch).map(drop)
+    ledger::apply_batch_unanswered(overlay, part, committed.version, &batch).map(drop)
 }
 
 fn frozen_at(state: &dyn StateReader, shard: ShardId) -> Result<LogId, CoreError> {
@@ -114,10 +114,7 @@ fn failed(error: impl std::fmt::Display) -> StorageError {
 impl Group {
     /// The merge for which this replica is frozen; `None` also while its state cannot be read.
     pub(crate) fn frozen(&self) -> Option<Merge> {
-        let facts = self
-            .state()
-            .read(|state, _| ledger::facts(state, self.shard()));
-        facts?.ok()?.frozen
+        self.facts()?.ok()?.frozen
     }
 
     /// The committed entries of a replica that was merged. The run that reaches the last one ends with [`EntryId::END`].

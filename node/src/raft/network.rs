@@ -497,9 +497,7 @@ impl NetSnapshot<TypeConfig> for ReplicaClient {
                 checked.map_err(not_accepted)?;
                 Ok(SnapshotResponse::new(vote))
             }
-            Either::Right((Err(error), _)) => {
-                Err(StreamingError::Unreachable(Unreachable::new(&error)))
-            }
+            Either::Right((Err(error), _)) => Err(not_accepted(error)),
         }
     }
 }

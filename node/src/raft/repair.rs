@@ -9,7 +9,7 @@ use std::sync::Arc;
 use openraft::EntryPayload;
 use openraft::storage::RaftLogStorage as _;
 use quorate_core::version::{Logged, encode_for_log};
-use quorate_core::{codec, keys, ledger};
+use quorate_core::{codec, keys};
 use quorate_proto::ids::{ClusterVersion, NodeId, ReplicaId, ShardId};
 use quorate_proto::repair::HeldReplica;
 
@@ -97,10 +97,7 @@ impl Group {
     /// What this replica has; `None` if it does not run, or its state cannot be read now.
     pub(crate) fn inventory(&self) -> Option<HeldReplica> {
         let seen = self.observe();
-        let facts = self
-            .state()
-            .read(|state, _| ledger::facts(state, self.shard()))?;
-        let facts = facts.ok().filter(|_| seen.failure.is_none())?;
+        let facts = self.facts()?.ok().filter(|_| seen.failure.is_none())?;
         let last = self.log.last().max(self.state().point().log_id);
         let last_index = last.map_or(0, |id| id.index);
         let first = last_index.saturating_sub(limits::INVENTORY_ENTRIES);

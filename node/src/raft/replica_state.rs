@@ -3,9 +3,10 @@
 //! Invariants: the writes of an entry, its outbox rows and the applied point are written in one batch;
 //! [`ReplicaState::read`] sees the state exactly at the index that it reports.
 
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::sync::{Arc, OnceLock, RwLock, RwLockReadGuard, RwLockWriteGuard};
 use std::time::Duration;
 
+use parking_lot::Mutex;
 use quorate_core::{Overlay, StateReader, codec, keys, ledger};
 use quorate_link::env::Env;
 use quorate_proto::ids::ShardId;
@@ -155,28 +156,23 @@ impl ReplicaState {
             is_newer
         });
         if is_newer {
-            self.retention().advance(point, self.env.monotonic());
+            self.retention.lock().advance(point, self.env.monotonic());
         }
     }
 
     /// The point up to which the log may be purged.
     pub(super) fn purgeable_point(&self) -> AppliedPoint {
-        self.retention().purgeable(self.env.monotonic())
+        self.retention.lock().purgeable(self.env.monotonic())
     }
 
     /// See [`Retention::release_first_entries`].
     pub(super) fn release_first_entries(&self) {
-        self.retention().release_first_entries();
+        self.retention.lock().release_first_entries();
     }
 
     /// Makes the state of this replica durable, and with it that of all others on this node.
     pub(crate) async fn flush(&self) -> Result<(), StorageError> {
         flush(&self.engine, &self.queue, &self.env).await
-    }
-
-    fn retention(&self) -> MutexGuard<'_, Retention> {
-        let retention = self.retention.lock();
-        retention.expect("no thread panics while it holds this lock")
     }
 
     /// The index of the last applied entry.
@@ -209,7 +205,8 @@ impl ReplicaState {
     /// Notes that a snapshot at `point` has replaced the state.
     pub(super) fn replace_point(&self, point: AppliedPoint) -> Result<(), StorageError> {
         self.mark_durable(point.clone());
-        self.retention()
+        self.retention
+            .lock()
             .replace(point.clone(), self.env.monotonic());
         let index = point.index();
         let mut rows = self.rows_mut();

@@ -8,7 +8,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use quorate_core::ledger::ShardFacts;
+use quorate_core::ledger::ShardMeta;
 use quorate_core::{Writes, codec, keys};
 use quorate_proto::ids::{ShardId, SiteKey};
 use tokio::sync::{Notify, watch};
@@ -37,8 +37,8 @@ impl OutboxBounds {
     }
 }
 
-impl From<&ShardFacts> for OutboxBounds {
-    fn from(facts: &ShardFacts) -> Self {
+impl From<&ShardMeta> for OutboxBounds {
+    fn from(facts: &ShardMeta) -> Self {
         let inherited = facts
             .heritage
             .iter()
@@ -144,7 +144,7 @@ impl ReplicaStats {
         let facts = writes
             .get(&keys::facts(self.group))
             .and_then(Option::as_ref);
-        let facts: Option<ShardFacts> = facts.and_then(|bytes| codec::decode(bytes).ok());
+        let facts: Option<ShardMeta> = facts.and_then(|bytes| codec::decode(bytes).ok());
         let mut sites = BTreeSet::new();
         if !self.subscribers.lock().is_empty() {
             sites.extend(changed_sites(writes));

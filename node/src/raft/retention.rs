@@ -18,7 +18,7 @@ impl Group {
     /// Nothing expires while the leader is silent. This replica may win the election, and the voter that it needs may lack its last entries.
     pub(crate) async fn expire_log(&self, through: u64) {
         let is_durable = self.state().durable_point().log_id.is_some();
-        let has_leader = self.candidacy().is_asleep;
+        let has_leader = self.candidacy.lock().is_asleep;
         if is_durable && has_leader && !self.active_snapshots.blocks_purge(self.env.monotonic()) {
             // Both fail if the replica has stopped, which is reported elsewhere.
             let _ = self.raft().trigger().snapshot().await;

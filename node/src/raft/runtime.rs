@@ -6,7 +6,6 @@
 //! Invariant: in a simulation nothing uses the system's clock, random numbers, threads or timers. Channels and locks
 //! are always tokio's, because they work with any executor.
 
-use std::fmt;
 use std::future::Future;
 use std::io;
 use std::ops::{Add, AddAssign, Sub, SubAssign};
@@ -15,6 +14,7 @@ use std::sync::OnceLock;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use derive_more::Display;
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, Either};
 use openraft::async_runtime::{AsyncRuntime, Instant as _};
@@ -41,19 +41,11 @@ pub(crate) enum JoinHandle<T: Send + 'static> {
 }
 
 /// The task panicked or was dropped.
-#[derive(Debug)]
+#[derive(Debug, Display)]
 pub(crate) enum JoinError {
     Tokio(TokioJoinError),
+    #[display("the task panicked or was dropped")]
     Simulated,
-}
-
-impl fmt::Display for JoinError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Tokio(error) => error.fmt(f),
-            Self::Simulated => f.write_str("the task panicked or was dropped"),
-        }
-    }
 }
 
 impl<T: Send + 'static> Future for JoinHandle<T> {
@@ -136,14 +128,9 @@ impl SubAssign<Duration> for Instant {
 pub(crate) type Sleep = Either<TokioSleep, BoxFuture<'static, ()>>;
 
 /// A timeout.
-#[derive(Debug)]
+#[derive(Debug, Display)]
+#[display("timed out")]
 pub(crate) struct Elapsed;
-
-impl fmt::Display for Elapsed {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("timed out")
-    }
-}
 
 pin_project! {
     /// A future with a timeout. If both are ready, the future's output is returned.

@@ -41,7 +41,7 @@ impl Group {
 
     /// Whether this replica leads, or hears from its leader.
     pub(crate) fn is_asleep(&self) -> bool {
-        self.candidacy().is_asleep
+        self.candidacy.lock().is_asleep
     }
 
     /// Sends a heartbeat to every other replica, if this one leads.

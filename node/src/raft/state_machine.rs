@@ -133,7 +133,7 @@ impl StateMachine {
     }
 }
 
-/// Applies a proposal to the overlay, if its version is supported. A violated assertion is an error, too: it would end
+/// Applies a proposal to the overlay, unless its version is later than this build's. A violated assertion is an error, too: it would end
 /// the process at every start. After an error, the overlay must be discarded. Unless it `is_answered`, its outcomes are incomplete.
 pub(super) fn decide(
     group: ShardId,
@@ -143,7 +143,7 @@ pub(super) fn decide(
     is_answered: bool,
 ) -> Result<Decided, CoreError> {
     let decided = catch_unwind(AssertUnwindSafe(|| {
-        supported.check(proposal.version)?;
+        supported.replayed().check(proposal.version)?;
         apply(group, overlay, proposal, is_answered)
     }));
     decided.unwrap_or_else(|panic| {

@@ -1,6 +1,5 @@
 //! The types that openraft is configured with.
 
-use std::fmt;
 use std::ops::Range;
 use std::time::Duration;
 
@@ -54,22 +53,12 @@ pub(crate) type SnapshotMeta = openraft::type_config::alias::SnapshotMetaOf<Type
 pub(crate) type Snapshot<D> = openraft::type_config::alias::SnapshotOf<TypeConfig, D>;
 
 /// Encoded commands, opaque to Raft, and the cluster version by which they are applied.
-#[derive(Clone, PartialEq, Eq)]
+#[derive(Clone, derive_more::Debug, derive_more::Display, PartialEq, Eq)]
+#[debug("Proposal({} bytes)", body.len())]
+#[display("Proposal({} bytes)", body.len())]
 pub(crate) struct Proposal {
     pub(crate) version: ClusterVersion,
     pub(crate) body: Bytes,
-}
-
-impl fmt::Debug for Proposal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "Proposal({} bytes)", self.body.len())
-    }
-}
-
-impl fmt::Display for Proposal {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(self, f)
-    }
 }
 
 /// The node that hosts a replica. Its network address is in the cluster view.

@@ -1,7 +1,6 @@
 //! What a replica knows about its group, from memory alone. [`Group::observe`] may wait for a write of the state; this does not.
 
 use std::collections::VecDeque;
-use std::sync::MutexGuard;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
@@ -62,9 +61,9 @@ impl Group {
         let is_closed = self.state().closed().is_some();
         let is_leader = self.leadership().borrow().here;
         let leads = is_leader && self.is_confirmed_within(limits::ANSWER_AGE_MAX);
-        let due_index = self.entry_ages().due_index;
+        let due_index = self.entry_ages.lock().due_index;
         // A new leader knows nothing about a replica until that has answered.
-        let elected_at = self.candidacy().election_at.unwrap_or_default();
+        let elected_at = self.candidacy.lock().election_at.unwrap_or_default();
         let is_new = self.env.monotonic() < elected_at + limits::ANSWER_AGE_MAX;
         let is_behind = |replica: &&u64| match members.matched.get(*replica) {
             Some(matched) if members.answering.contains(*replica) => *matched < due_index,
@@ -89,7 +88,7 @@ impl Group {
 
     /// Notes where the log ends now. `delay_max`: how long a follower may lack an entry.
     pub(super) fn note_log_end(&self, delay_max: Duration, now: Duration) {
-        let mut ages = self.entry_ages();
+        let mut ages = self.entry_ages.lock();
         let noted_at = ages.recent.back().map(|(at, _)| *at);
         if noted_at.is_none_or(|at| now >= at + limits::ENTRY_AGE_STEP) {
             let last_index = self.log.last().map_or(0, |id| id.index);
@@ -98,12 +97,6 @@ impl Group {
         while let Some((_, index)) = ages.recent.pop_front_if(|(at, _)| *at + delay_max <= now) {
             ages.due_index = index;
         }
-    }
-
-    fn entry_ages(&self) -> MutexGuard<'_, EntryAges> {
-        self.entry_ages
-            .lock()
-            .expect("no thread panics while it holds this lock")
     }
 
     /// Notes how far a leader has committed. openraft learns it only from appends that fit this replica's log.

@@ -30,7 +30,7 @@ pub enum CopyRefused {
 
 impl RunningNode {
     /// The rows of this node's replica of a shard, at some log entry that is not before `log_index`. Their rate is limited,
-    /// together with that of snapshots. A `standalone` copy lacks what only a replay of the log needs.
+    /// together with that of snapshots.
     ///
     /// # Errors
     /// See [`CopyRefused`].
@@ -38,7 +38,6 @@ impl RunningNode {
         &self,
         shard: ShardId,
         log_index: u64,
-        standalone: bool,
     ) -> Result<BoxStream<'static, SnapshotFrame>, CopyRefused> {
         let group = self.replicas.group(shard).ok_or(CopyRefused::NotHere)?;
         let permit = Arc::clone(&self.backups).try_acquire_owned();
@@ -47,7 +46,7 @@ impl RunningNode {
         if !group.state().applies_within(log_index, wait).await {
             return Err(CopyRefused::Behind(log_index));
         }
-        let frames = group.copy_rows(log_index, standalone)?;
+        let frames = group.copy_rows(log_index)?;
         // The permit is returned at the end of the stream.
         Ok(frames
             .map(move |frame| {

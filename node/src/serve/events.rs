@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use futures_util::StreamExt as _;
 use futures_util::stream::{BoxStream, once, unfold};
-use quorate_proto::cluster::{ClusterView, ProtectedChange};
+use quorate_proto::cluster::ClusterView;
 use quorate_proto::deferred::DeferredWrite;
 use quorate_proto::encoding;
-use quorate_proto::ids::FoundingId;
-use quorate_proto::internal::{ClusterEvent, Leadership, WatchRequest};
+use quorate_proto::ids::{ClusterVersion, FoundingId};
+use quorate_proto::internal::{ClusterEvent, Leadership};
 use quorate_proto::shard_map::ShardMap;
 use tokio::sync::watch;
 
@@ -21,7 +21,8 @@ use crate::shard::Leaders;
 impl RunningNode {
     /// The cluster view and the shards' leaders, as known to this node, then every change until the node stops.
     pub fn watch(&self) -> BoxStream<'static, ClusterEvent> {
-        self.events(encoding::encode)
+        let first_replayed = self.system.version.supported.replayed().first;
+        self.events(first_replayed, encoding::encode)
     }
 
     /// As [`RunningNode::watch`], once this node is known to be of the cluster's founding. A subscriber that has no view yet takes
@@ -31,13 +32,10 @@ impl RunningNode {
     }
 
     /// As [`RunningNode::watch_for_node`], without what operators did during an outage: a public gateway must not see that.
-    /// A gateway of an earlier release gets no extended programs either: it would drop the whole view, or misread their sales.
-    pub fn watch_for_gateway(&self, request: &WatchRequest) -> BoxStream<'static, ClusterEvent> {
-        self.once_introduced(self.events(if request.reads_extended_programs {
-            |view| encoding::encode(&for_gateway(view))
-        } else {
-            |view| encoding::encode(&without_extended_programs(for_gateway(view)))
-        }))
+    /// A gateway gets no view while the cluster awaits its migration.
+    pub fn watch_for_gateway(&self) -> BoxStream<'static, ClusterEvent> {
+        let first_served = self.system.version.supported.first;
+        self.once_introduced(self.events(first_served, |view| encoding::encode(&for_gateway(view))))
     }
 
     fn once_introduced(
@@ -52,8 +50,13 @@ impl RunningNode {
         once(introduced).filter_map(ready).flatten().boxed()
     }
 
-    fn events(&self, encode: fn(&ClusterView) -> Vec<u8>) -> BoxStream<'static, ClusterEvent> {
+    fn events(
+        &self,
+        version_min: ClusterVersion,
+        encode: fn(&ClusterView) -> Vec<u8>,
+    ) -> BoxStream<'static, ClusterEvent> {
         let watcher = Watcher {
+            version_min,
             encode,
             purpose: self.purpose,
             view: self.system.views.subscribe(),
@@ -82,18 +85,10 @@ fn for_gateway(view: &ClusterView) -> ClusterView {
     view
 }
 
-fn without_extended_programs(mut view: ClusterView) -> ClusterView {
-    view.programs.retain(|program| !program.is_extended());
-    view.removed_programs
-        .retain(|program| !program.is_extended());
-    view.pending_changes.retain(|pending| {
-        !matches!(&pending.change, ProtectedChange::Program { program, .. } if program.is_extended())
-    });
-    view
-}
-
 /// One subscriber, and what was last sent to it.
 struct Watcher {
+    /// Views of an earlier cluster version are not sent.
+    version_min: ClusterVersion,
     encode: fn(&ClusterView) -> Vec<u8>,
     purpose: Purpose,
     view: watch::Receiver<Option<Arc<ShardMap>>>,
@@ -126,6 +121,7 @@ impl Watcher {
             .borrow_and_update()
             .as_ref()
             .filter(|view| view.version() > self.version_sent)
+            .filter(|view| view.view().cluster_version >= self.version_min)
             .cloned();
         if let Some(view) = &view {
             self.version_sent = view.version();
@@ -153,33 +149,5 @@ impl Watcher {
             leaderships,
             trial: self.purpose == Purpose::Trial,
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
-
-    use quorate_proto::program::{Program, ProgramDraft, sample};
-
-    use super::*;
-
-    #[test]
-    fn a_gateway_of_an_earlier_release_gets_only_programs_that_it_can_read() {
-        let plain = sample::draft(vec![sample::rule("r1", 0, 2)]);
-        let extended = Program::new(ProgramDraft {
-            id: "fuel".parse().unwrap(),
-            unit: Some("L".to_owned()),
-            ..plain.clone()
-        });
-        let (plain, extended) = (Program::new(plain).unwrap(), extended.unwrap());
-        let view = without_extended_programs(ClusterView {
-            chosen_default: Some(extended.id()),
-            removed_programs: vec![extended.removed(1)],
-            programs: vec![extended, plain.clone()],
-            ..ClusterView::default()
-        });
-        assert_eq!(view.all_programs().collect::<Vec<_>>(), [&plain]);
-        assert_eq!(view.default_program(), Some(&plain));
     }
 }

@@ -4,6 +4,7 @@
 //! limited as well. At that limit the stream is not read any further, so there is always room for a reply.
 //!
 //! Each command says which programs and peppers its gateway knows. A node that lacks them waits for them, or refuses the command.
+//! A node whose cluster awaits its migration refuses everything.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -11,7 +12,7 @@ use std::time::Duration;
 use futures_util::stream::BoxStream;
 use futures_util::{FutureExt as _, StreamExt as _};
 use prost::Message as _;
-use quorate_proto::command::{Command, GatewayCommand};
+use quorate_proto::command::Command;
 use quorate_proto::encoding::{self, DecodeError};
 use quorate_proto::ids::{Epoch, ShardId};
 use quorate_proto::internal::{CommandFrame, ReplyFrame, ShardCommand, refusal, shard_command};
@@ -68,7 +69,8 @@ impl RunningNode {
                         permit,
                         place,
                     };
-                    let is_stale = command.policy_version > policy_version && !command.any_replica;
+                    let is_stale = !system.version.is_served()
+                        || command.policy_version > policy_version && !command.any_replica;
                     match refused.or(is_stale.then_some(refusal::Kind::NotLeader)) {
                         None => dispatch(&replicas, command, reply, received_at, frame.is_behind),
                         Some(kind) => reply.refuse(kind, None),
@@ -172,11 +174,11 @@ fn dispatch(
 }
 
 fn decode_command(epoch: Epoch, body: &[u8]) -> Result<Command, DecodeError> {
-    let body: GatewayCommand = encoding::decode("command", body)?;
-    let command = Command {
-        epoch,
-        body: body.into(),
-    };
+    let body = encoding::decode("command", body)?;
+    let command = Command { epoch, body };
+    if !command.body.gateways_may_send() {
+        return Err(DecodeError::invalid("command", "only a node may send it"));
+    }
     command.check()?;
     Ok(command)
 }

@@ -117,6 +117,7 @@ fn check_proposal(from: NodeId, command: &SystemCommand, view: &ClusterView) -> 
         SystemCommand::NameFounding { .. }
         | SystemCommand::UpdateZoneRules { .. }
         | SystemCommand::DateLoss { .. }
+        | SystemCommand::Migrate
         | SystemCommand::AdoptGoal(_) => {
             Err("only the leader of the system shard completes the cluster view".to_owned())
         }

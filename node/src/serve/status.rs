@@ -37,8 +37,8 @@ impl RunningNode {
             faults: health.faults(),
             disk_hangs: health.condition().disk_hangs,
             disk_full: health.condition().disk_full,
-            disk_free_bytes: health.free_bytes().unwrap_or(0),
-            disk_capacity_bytes: health.capacity_bytes().unwrap_or(0),
+            disk_free_bytes: health.space().map_or(0, |space| space.free),
+            disk_capacity_bytes: health.space().map_or(0, |space| space.capacity),
             processor_percent: health.processor_percent(),
             links: system.links(),
             sync_us: micros(health.lasting_sync()),
@@ -63,9 +63,8 @@ fn clock_fault(group: &Group, now_ms: Option<i64>) -> Option<String> {
     if !group.leadership().borrow().here {
         return None;
     }
-    let shard = group.shard();
-    let facts = group.state().read(|state, _| ledger::facts(state, shard))?;
-    shard_clock_fault(shard, facts.ok()?.clock_ms.saturating_sub(now_ms?))
+    let facts = group.facts()?.ok()?;
+    shard_clock_fault(group.shard(), facts.clock_ms.saturating_sub(now_ms?))
 }
 
 fn report(group: &Group, now: Duration, now_ms: Option<i64>) -> ReplicaReport {

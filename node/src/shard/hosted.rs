@@ -14,7 +14,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use quorate_core::ledger::{self, ShardFacts};
+use quorate_core::ledger::{self, ShardMeta};
 use quorate_core::{codec, keys};
 use quorate_proto::ids::{Epoch, ReplicaId, RingPosition, ShardId};
 use quorate_proto::ring::RingRange;
@@ -105,10 +105,7 @@ fn just_merged(engine: &dyn Engine) -> Result<Vec<ShardId>, StorageError> {
 }
 
 /// The facts in the state of a shard.
-pub(super) fn stored_facts(
-    engine: &dyn Engine,
-    shard: ShardId,
-) -> Result<ShardFacts, StorageError> {
+pub(super) fn stored_facts(engine: &dyn Engine, shard: ShardId) -> Result<ShardMeta, StorageError> {
     ledger::facts(&StateView(engine), shard)
         .map_err(|e| StorageError::new("reading the range of a shard", e))
 }

@@ -261,7 +261,7 @@ mod tests {
     fn a_command_that_replicas_cannot_decode_is_refused_and_not_proposed() {
         let (commands, mut good, mut bad) = good_and_bad();
         let (_, replies) =
-            checked(commands, ClusterVersion::FIRST, 0).expect("the valid command is proposed");
+            checked(commands, SUPPORTED.last, 0).expect("the valid command is proposed");
         assert_eq!(replies.len(), 1);
         assert_eq!(refusal(&mut bad), refusal::Kind::Malformed);
         assert_eq!(good.try_recv(), Err(TryRecvError::Empty), "it is proposed");
@@ -270,7 +270,7 @@ mod tests {
     #[test]
     fn nothing_is_proposed_at_a_time_that_replicas_cannot_decode() {
         let (commands, mut good, mut bad) = good_and_bad();
-        assert!(checked(commands, ClusterVersion::FIRST, TIME_MS_MAX + 1).is_none());
+        assert!(checked(commands, SUPPORTED.last, TIME_MS_MAX + 1).is_none());
         for reply in [&mut good, &mut bad] {
             assert_eq!(refusal(reply), refusal::Kind::NotLeader);
         }
@@ -303,6 +303,8 @@ mod tests {
         let (queue, committer) = LogCommitter::new(Arc::clone(&engine), rollback);
         // A thread could still be closing the database while the process exits.
         env.spawn("log committer", committer.run().map(drop));
+        let version = KnownVersion::new(SUPPORTED);
+        version.follow(SUPPORTED.last).expect("it is supported");
         let parts = GroupParts {
             ranges_changed: Arc::default(),
             cluster_id: "test".to_owned(),
@@ -315,7 +317,7 @@ mod tests {
             log_caches_bytes: 1 << 20,
             follower_lag_entries: 1_000,
             snapshots: SnapshotThrottle::new(1 << 10, 1 << 20),
-            version: KnownVersion::new(SUPPORTED),
+            version,
             env,
         };
         let group = Group::open(ShardId::new(1), ReplicaId::new(1), Epoch(1), &parts).await;
@@ -351,7 +353,7 @@ mod tests {
                 time_ms: 0,
                 commands: vec![adopt],
             };
-            let proposal = CheckedProposal::new(ClusterVersion::FIRST, &batch);
+            let proposal = CheckedProposal::new(SUPPORTED.last, &batch);
             drop(self.group.submit(proposal.expect("a valid command")).await);
             true
         }

@@ -24,7 +24,6 @@ use super::request_queue::{PendingQuery, QueuedQuery};
 use crate::limits;
 use crate::raft::{Group, ReadRefused};
 use crate::system::System;
-use crate::version::counts_denied_checks;
 
 /// Answers the queries of one shard until its queue is closed.
 pub(super) async fn run_reader(
@@ -78,9 +77,13 @@ pub(super) async fn run_reader(
             confirmed = Err(ReadRefused(None));
         }
         end_step(&mut queries, "confirm leadership");
-        let can_count = counts_denied_checks(group.cluster_version());
-        let counter = can_count.then_some(&mut counts.counter);
-        answer_or_refuse(&group, queries, confirmed, counter, &system);
+        answer_or_refuse(
+            &group,
+            queries,
+            confirmed,
+            Some(&mut counts.counter),
+            &system,
+        );
     }
 }
 

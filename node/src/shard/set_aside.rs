@@ -11,7 +11,6 @@ use quorate_proto::ids::ShardId;
 use super::replica_set::ReplicaSet;
 use crate::limits;
 use crate::raft::Group;
-use crate::version::sets_bad_records_aside;
 
 /// Runs until the node stops.
 pub(crate) async fn run_set_aside_watch(replicas: Arc<ReplicaSet>) {
@@ -43,8 +42,7 @@ pub(crate) async fn run_set_aside_watch(replicas: Arc<ReplicaSet>) {
 /// meets a damaged row reports it.
 pub(crate) fn records_set_aside(group: &Group) -> Option<u32> {
     let shard = group.shard();
-    let may_have_any = !shard.is_system() && sets_bad_records_aside(group.cluster_version());
-    if !may_have_any || !group.leadership().borrow().here {
+    if shard.is_system() || !group.leadership().borrow().here {
         return None;
     }
     let count = group

@@ -7,7 +7,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_core::ledger;
 use quorate_proto::command::{Command, CommandBody};
 use quorate_proto::ids::{Epoch, ShardId};
 use quorate_proto::limits::TIME_MS_MAX;
@@ -16,7 +15,6 @@ use super::outbox_relay::apply;
 use super::replica_set::ReplicaSet;
 use crate::limits;
 use crate::raft::Group;
-use crate::version::has_sweeps;
 
 /// A shard that this node leads. Times are monotonic.
 #[derive(Clone, Copy)]
@@ -65,19 +63,17 @@ pub(crate) async fn run_sweeper(replicas: Arc<ReplicaSet>, interval: Duration, c
     }
 }
 
-/// `None` unless this replica leads a data shard of a cluster version that has sweeps.
+/// `None` unless this replica leads a data shard.
 fn term_as_sweeping_leader(group: &Group) -> Option<u64> {
     let leadership = group.leadership().borrow().clone();
-    let sweeps = !group.shard().is_system() && has_sweeps(group.cluster_version());
-    (sweeps && leadership.here).then_some(leadership.term)
+    (!group.shard().is_system() && leadership.here).then_some(leadership.term)
 }
 
 fn is_sweeping(replicas: &ReplicaSet, group: &Group) -> bool {
-    let shard = group.shard();
-    match group.state().read(|state, _| ledger::facts(state, shard)) {
+    match group.facts() {
         Some(Ok(facts)) => facts.is_sweeping(),
         Some(Err(error)) => {
-            replicas.system.failure.read_failed(shard, &error);
+            replicas.system.failure.read_failed(group.shard(), &error);
             false
         }
         None => false,

@@ -47,7 +47,7 @@ pub(crate) enum FormatError {
     Damaged { path: PathBuf },
     #[error(
         "{dir} has format {found}, and this release needs format {DISK_FORMAT}: convert it with `quorate migrate disks --from \
-         {dir} --to NEW_DIR`, as docs/reference/upgrading-from-0.1.md describes"
+         {dir} --to NEW_DIR`, as docs/operating/old-data.md describes"
     )]
     Older { dir: PathBuf, found: u32 },
     #[error(

@@ -3,7 +3,6 @@
 //! If a node comes back with an empty disk, the new incarnation shows it, and the cluster replaces the node's replicas
 //! under new ids.
 
-use std::fmt;
 use std::fs;
 use std::io;
 use std::path::{Path, PathBuf};
@@ -33,16 +32,10 @@ pub(crate) struct DiskIdentity {
     pub(crate) secret: DiskSecret,
 }
 
-/// Random bytes that only this disk holds.
-#[derive(Clone, PartialEq, Eq)]
+/// Random bytes that only this disk holds. `Debug` omits them.
+#[derive(Clone, derive_more::Debug, PartialEq, Eq)]
+#[debug("DiskSecret")]
 pub(crate) struct DiskSecret(pub(crate) [u8; 32]);
-
-/// Omits the secret.
-impl fmt::Debug for DiskSecret {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("DiskSecret")
-    }
-}
 
 impl DiskSecret {
     fn render(&self) -> String {

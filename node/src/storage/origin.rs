@@ -16,7 +16,7 @@ const FILE: &str = "ORIGIN";
 #[derive(Debug, thiserror::Error)]
 #[error(
     "{dir} may lack sales, because release 2891c27 has run on {old} after it was converted: every node needs a conversion \
-     from after that run, as docs/reference/upgrading-from-0.1.md describes"
+     from after that run, as docs/operating/old-data.md describes"
 )]
 pub(crate) struct Outdated {
     dir: PathBuf,

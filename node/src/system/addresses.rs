@@ -1,8 +1,9 @@
 //! The network addresses of the nodes.
 
 use std::collections::BTreeMap;
-use std::sync::{Arc, RwLock};
+use std::sync::Arc;
 
+use parking_lot::RwLock;
 use quorate_proto::ids::NodeId;
 use quorate_proto::shard_map::ShardMap;
 
@@ -43,11 +44,7 @@ impl AddressBook {
     }
 
     fn read<T>(&self, read: impl FnOnce(&Addresses) -> T) -> T {
-        let known = self
-            .known
-            .read()
-            .expect("no thread panics while it holds this lock");
-        read(known.as_ref().unwrap_or(&self.configured))
+        read(self.known.read().as_ref().unwrap_or(&self.configured))
     }
 
     /// Takes all addresses from the view.
@@ -61,12 +58,7 @@ impl AddressBook {
                 [&node.address].into_iter().chain(second).cloned().collect(),
             )
         });
-        let addresses = Some(addresses.collect());
-        let mut known = self
-            .known
-            .write()
-            .expect("no thread panics while it holds this lock");
-        *known = addresses;
+        *self.known.write() = Some(addresses.collect());
     }
 }
 
@@ -89,19 +81,13 @@ mod tests {
 
     fn view_with(address: &str, refilling: &[ReplicaId]) -> ShardMap {
         let shard = |shard, range, epoch| ShardInfo {
-            shard: ShardId::new(shard),
-            range,
-            epoch: Epoch::new(epoch),
-            replicas: vec![(ReplicaId::new(1), NODE)],
-            next_replica_id: ReplicaId::new(2),
-            forming: None,
             refilling: refilling.to_vec(),
-            joining: None,
-            splitting: None,
-            chosen_leader: None,
-            pinned_leader: None,
-            leaving: None,
-            repair: None,
+            ..ShardInfo::new(
+                ShardId(shard),
+                range,
+                Epoch(epoch),
+                vec![(ReplicaId(1), NODE)],
+            )
         };
         let view = ClusterView {
             nodes: vec![NodeInfo {

@@ -15,7 +15,7 @@ use super::System;
 use crate::calls::SystemError;
 use crate::limits;
 use crate::raft::{Applied, CheckedProposal, Proposed};
-use crate::version::{completes_view, must_hold};
+use crate::version::must_hold;
 
 impl System {
     /// Proposes through the leader, on this node or another one. Repeats the proposal until it is decided or
@@ -69,7 +69,11 @@ impl System {
         if is_given_up || !group.leadership().borrow().here {
             return Err(SystemError::NotLeader);
         }
-        let proposal = CheckedProposal::new(group.cluster_version(), &self.stamped(command)?)
+        let version = match command {
+            SystemCommand::Bootstrap { .. } => self.version.supported.last,
+            _ => group.cluster_version(),
+        };
+        let proposal = CheckedProposal::new(version, &self.stamped(command)?)
             .map_err(|e| SystemError::Malformed(e.to_string()))?;
         match group.submit(proposal).await.outcome().await {
             Proposed::Applied {
@@ -101,7 +105,6 @@ impl System {
             ..
         } = change
             && let Some(map) = &*self.views.borrow()
-            && completes_view(map.view().cluster_version)
             && map.program(&program.id()).is_none()
             && let Some(rules) = ZoneRules::bundled(program.time_zone())
             && let Some(complete) = program.with_zone_rules(&rules)

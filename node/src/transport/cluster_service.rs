@@ -140,15 +140,9 @@ impl Cluster for Services {
         &self,
         request: Request<CopyShardRequest>,
     ) -> Result<Response<Self::CopyShardStream>, Status> {
-        let CopyShardRequest {
-            shard,
-            log_index,
-            standalone,
-        } = request.into_inner();
-        let copied = self
-            .node
-            .copy_shard(ShardId::new(shard), log_index, standalone)
-            .await;
+        let request = request.into_inner();
+        let shard = ShardId::new(request.shard);
+        let copied = self.node.copy_shard(shard, request.log_index).await;
         let rows = copied.map_err(|refused| Status::failed_precondition(refused.to_string()))?;
         Ok(Response::new(rows.map(Ok).boxed()))
     }
@@ -184,9 +178,7 @@ impl Cluster for Services {
         self.check_cluster(&request.get_ref().cluster_id)?;
         let events = match peer_role(&request, &self.node.system.cluster_id)? {
             Role::Node(_) => self.node.watch_for_node(),
-            role => self
-                .gateways
-                .listing(role, self.node.watch_for_gateway(request.get_ref())),
+            role => self.gateways.listing(role, self.node.watch_for_gateway()),
         };
         Ok(Response::new(events.map(Ok).boxed()))
     }

@@ -141,25 +141,20 @@ impl Gate {
     }
 
     fn serve(&self, kind: Kind, request: Request<Body>) -> Answer {
-        let services = Arc::clone(&self.services);
+        let services = || Arc::clone(&self.services);
+        let cluster = |bytes| ClusterServer::from_arc(services()).max_decoding_message_size(bytes);
         match kind {
-            Kind::Peer => PeerServer::from_arc(services)
+            Kind::Peer => PeerServer::from_arc(services())
                 .max_decoding_message_size(limits::PEER_MESSAGE_BYTES_MAX)
                 .max_encoding_message_size(limits::PEER_MESSAGE_BYTES_MAX)
                 .call(request),
-            Kind::Shard => ShardServer::from_arc(services)
+            Kind::Shard => ShardServer::from_arc(services())
                 .max_decoding_message_size(limits::GATEWAY_MESSAGE_BYTES_MAX)
                 .max_encoding_message_size(limits::GATEWAY_MESSAGE_BYTES_MAX)
                 .call(request),
-            Kind::Watch | Kind::Question => ClusterServer::from_arc(services)
-                .max_decoding_message_size(limits::QUESTION_BYTES_MAX)
-                .call(request),
-            Kind::Report => ClusterServer::from_arc(services)
-                .max_decoding_message_size(limits::GATEWAY_REPORT_BYTES_MAX)
-                .call(request),
-            Kind::Change => ClusterServer::from_arc(services)
-                .max_decoding_message_size(limits::PEER_MESSAGE_BYTES_MAX)
-                .call(request),
+            Kind::Watch | Kind::Question => cluster(limits::QUESTION_BYTES_MAX).call(request),
+            Kind::Report => cluster(limits::GATEWAY_REPORT_BYTES_MAX).call(request),
+            Kind::Change => cluster(limits::PEER_MESSAGE_BYTES_MAX).call(request),
         }
     }
 }

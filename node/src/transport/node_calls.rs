@@ -9,7 +9,6 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll};
 
-use futures_util::future::BoxFuture;
 use futures_util::stream::{BoxStream, FuturesUnordered};
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use parking_lot::Mutex;
@@ -31,7 +30,7 @@ use tonic::transport::Channel;
 use tonic::{Code, Response, Status};
 
 use super::streams::until_lost;
-use crate::calls::{Calls, SystemError};
+use crate::calls::{Call, Calls, SystemError};
 use crate::limits;
 use crate::raft::PeerUnreachable;
 use crate::system::AddressBook;
@@ -67,6 +66,13 @@ impl NodeCalls {
                 deliveries: Mutex::default(),
             }),
         }
+    }
+
+    fn call<T, E, F>(&self, call: impl FnOnce(Arc<Shared>) -> F) -> Call<T, E>
+    where
+        F: Future<Output = Result<T, E>> + Send + 'static,
+    {
+        call(Arc::clone(&self.shared)).boxed()
     }
 }
 
@@ -181,60 +187,44 @@ impl Calls for NodeCalls {
         &self,
         node: NodeId,
         frames: BoxStream<'static, PeerFrame>,
-    ) -> BoxFuture<'static, Result<BoxStream<'static, PeerFrame>, PeerUnreachable>> {
-        let shared = Arc::clone(&self.shared);
-        async move {
+    ) -> Call<BoxStream<'static, PeerFrame>> {
+        self.call(move |shared| async move {
             let mut client = shared.dial_peer(node).await?;
             let replies = client
                 .exchange(Frames(frames))
                 .await
                 .map_err(refused(node))?;
             Ok(until_lost(replies.into_inner()))
-        }
-        .boxed()
+        })
     }
 
     fn install_snapshot(
         &self,
         node: NodeId,
         frames: BoxStream<'static, SnapshotFrame>,
-    ) -> BoxFuture<'static, Result<SnapshotReply, PeerUnreachable>> {
-        let shared = Arc::clone(&self.shared);
-        async move {
+    ) -> Call<SnapshotReply> {
+        self.call(move |shared| async move {
             let mut client = shared.dial_peer(node).await?;
             let sent = client.install_snapshot(Frames(frames)).await;
             sent.map(Response::into_inner).map_err(refused(node))
-        }
-        .boxed()
+        })
     }
 
-    fn identify(
-        &self,
-        node: NodeId,
-        address: String,
-    ) -> BoxFuture<'static, Result<NodeProcess, PeerUnreachable>> {
-        let shared = Arc::clone(&self.shared);
-        async move {
+    fn identify(&self, node: NodeId, address: String) -> Call<NodeProcess> {
+        self.call(move |shared| async move {
             let mut client =
                 PeerClient::new(shared.dial_first(node, &[address], for_calls()).await?);
             let answer = client.identify(IdentifyRequest {}).await;
             answer.map(Response::into_inner).map_err(refused(node))
-        }
-        .boxed()
+        })
     }
 
-    fn call_back(
-        &self,
-        node: NodeId,
-        address: String,
-    ) -> BoxFuture<'static, Result<CallBackResponse, PeerUnreachable>> {
-        let shared = Arc::clone(&self.shared);
-        async move {
+    fn call_back(&self, node: NodeId, address: String) -> Call<CallBackResponse> {
+        self.call(move |shared| async move {
             let mut client = shared.dial_peer(node).await?;
             let answer = client.call_back(CallBackRequest { address }).await;
             answer.map(Response::into_inner).map_err(refused(node))
-        }
-        .boxed()
+        })
     }
 
     fn propose_system(
@@ -242,9 +232,8 @@ impl Calls for NodeCalls {
         node: NodeId,
         founding: u64,
         command: SystemCommand,
-    ) -> BoxFuture<'static, Result<SystemOutcome, SystemError>> {
-        let shared = Arc::clone(&self.shared);
-        async move {
+    ) -> Call<SystemOutcome, SystemError> {
+        self.call(move |shared| async move {
             let mut client = shared.dial_cluster(node).await?;
             let request = ProposeForNodeRequest {
                 command: encoding::encode(&command).into(),
@@ -261,16 +250,11 @@ impl Calls for NodeCalls {
                 }
                 Err(_) => Err(SystemError::OutcomeUnknown),
             }
-        }
-        .boxed()
+        })
     }
 
-    fn watch(
-        &self,
-        node: NodeId,
-    ) -> BoxFuture<'static, Result<BoxStream<'static, ClusterEvent>, SystemError>> {
-        let shared = Arc::clone(&self.shared);
-        async move {
+    fn watch(&self, node: NodeId) -> Call<BoxStream<'static, ClusterEvent>, SystemError> {
+        self.call(move |shared| async move {
             let mut client = shared.dial_cluster(node).await?;
             let request = WatchRequest {
                 cluster_id: shared.cluster_id.clone(),
@@ -281,56 +265,42 @@ impl Calls for NodeCalls {
                 .await
                 .map_err(|_| SystemError::Unavailable)?;
             Ok(until_lost(events.into_inner()))
-        }
-        .boxed()
+        })
     }
 
-    fn await_merge(
-        &self,
-        node: NodeId,
-        request: AwaitMergeRequest,
-    ) -> BoxFuture<'static, Result<AwaitMergeResponse, PeerUnreachable>> {
-        let shared = Arc::clone(&self.shared);
-        async move {
+    fn await_merge(&self, node: NodeId, request: AwaitMergeRequest) -> Call<AwaitMergeResponse> {
+        self.call(move |shared| async move {
             let mut client = ClusterClient::new(shared.dial_delivery(node).await?);
             let unanswered = Unanswered(&shared, node);
             let answered = client.await_merge(request).await.map_err(refused(node))?;
             std::mem::forget(unanswered);
             Ok(answered.into_inner())
-        }
-        .boxed()
+        })
     }
 
     fn compare_sales(
         &self,
         node: NodeId,
         request: CompareSalesRequest,
-    ) -> BoxFuture<'static, Result<Option<CompareSalesResponse>, PeerUnreachable>> {
-        let shared = Arc::clone(&self.shared);
-        async move {
+    ) -> Call<CompareSalesResponse> {
+        self.call(move |shared| async move {
             let mut client = ClusterClient::new(shared.dial_delivery(node).await?);
-            match client.compare_sales(request).await {
-                Ok(response) => Ok(Some(response.into_inner())),
-                Err(status) if status.code() == Code::Unimplemented => Ok(None),
-                Err(status) => Err(refused(node)(status)),
-            }
-        }
-        .boxed()
+            let answer = client.compare_sales(request).await;
+            answer.map(Response::into_inner).map_err(refused(node))
+        })
     }
 
     fn deliver_stock(
         &self,
         node: NodeId,
         request: DeliverStockRequest,
-    ) -> BoxFuture<'static, Result<DeliverStockResponse, PeerUnreachable>> {
-        let shared = Arc::clone(&self.shared);
-        async move {
+    ) -> Call<DeliverStockResponse> {
+        self.call(move |shared| async move {
             let mut client = ClusterClient::new(shared.dial_delivery(node).await?);
             let unanswered = Unanswered(&shared, node);
             let sent = client.deliver_stock(request).await.map_err(refused(node))?;
             std::mem::forget(unanswered);
             Ok(sent.into_inner())
-        }
-        .boxed()
+        })
     }
 }

@@ -103,6 +103,7 @@ impl Cluster {
                 zone: node.zone.clone(),
                 data_dir: dir.path().join(format!("node-{id}")),
                 bootstrap: true,
+                migrate: false,
                 tls: Reloadable {
                     first: material(&Role::Node(id)),
                     changes: ReceiverStream::new(changes).boxed(),

@@ -30,6 +30,14 @@ impl Cluster {
         let channel = client.connect(&self.nodes[0].address, name, ChannelOptions::default());
         channel.await.unwrap()
     }
+
+    async fn calls_as(&self, role: &Role) -> ClusterClient<Channel> {
+        ClusterClient::new(self.channel_as(role).await)
+    }
+
+    async fn calls_as_node(&self, id: u64) -> ClusterClient<Channel> {
+        self.calls_as(&Role::Node(NodeId::new(id))).await
+    }
 }
 
 fn refused<T>(answered: Result<Response<T>, Status>) -> bool {
@@ -39,20 +47,30 @@ fn refused<T>(answered: Result<Response<T>, Status>) -> bool {
     }
 }
 
+fn sites_of(cluster_id: &str) -> WatchSitesRequest {
+    WatchSitesRequest {
+        cluster_id: cluster_id.to_owned(),
+        stock_can_wait: false,
+    }
+}
+
 /// The calls that the role may make, of all calls that nodes serve.
 async fn allowed(cluster: &Cluster, role: &Role) -> Vec<&'static str> {
     let channel = cluster.channel_as(role).await;
     let mut shards = ShardClient::new(channel.clone());
     let mut peers = PeerClient::new(channel.clone());
     let mut calls = ClusterClient::new(channel);
-    let cluster_id = CLUSTER_ID.to_owned();
     let watch = WatchRequest {
-        cluster_id: cluster_id.clone(),
+        cluster_id: CLUSTER_ID.to_owned(),
         reads_extended_programs: true,
     };
-    let watch_sites = WatchSitesRequest {
-        cluster_id,
-        stock_can_wait: false,
+    let watch_sites = sites_of(CLUSTER_ID);
+    let (shard, log_index) = (99, 1);
+    let digest = DigestRequest { shard, log_index };
+    let audit = AuditStockRequest {
+        shard,
+        log_index,
+        sites_only: false,
     };
     let refusals = [
         ("Watch", refused(calls.watch(watch).await)),
@@ -78,29 +96,8 @@ async fn allowed(cluster: &Cluster, role: &Role) -> Vec<&'static str> {
             refused(calls.report_activity(tokio_stream::empty()).await),
         ),
         ("Status", refused(calls.status(StatusRequest {}).await)),
-        (
-            "Digest",
-            refused(
-                calls
-                    .digest(DigestRequest {
-                        shard: 99,
-                        log_index: 1,
-                    })
-                    .await,
-            ),
-        ),
-        (
-            "AuditStock",
-            refused(
-                calls
-                    .audit_stock(AuditStockRequest {
-                        shard: 99,
-                        log_index: 1,
-                        sites_only: false,
-                    })
-                    .await,
-            ),
-        ),
+        ("Digest", refused(calls.digest(digest).await)),
+        ("AuditStock", refused(calls.audit_stock(audit).await)),
         (
             "KeepCheckpoints",
             refused(
@@ -205,21 +202,12 @@ async fn each_role_may_only_make_its_own_calls() {
 async fn the_key_of_a_public_gateway_takes_little_of_a_node() {
     let cluster = Cluster::start().await;
     let client = async |name: &str| {
-        ClusterClient::new(
-            cluster
-                .channel_as(&Role::PublicGateway(name.to_owned()))
-                .await,
-        )
+        let role = Role::PublicGateway(name.to_owned());
+        cluster.calls_as(&role).await
     };
     let watch = async |name: &str, cluster_id: &str| {
-        let cluster_id = cluster_id.to_owned();
-        client(name)
-            .await
-            .watch_sites(WatchSitesRequest {
-                cluster_id,
-                stock_can_wait: false,
-            })
-            .await
+        let mut calls = client(name).await;
+        calls.watch_sites(sites_of(cluster_id)).await
     };
     let large = "x".repeat(100_000);
     assert_eq!(
@@ -269,8 +257,7 @@ async fn a_node_registers_only_itself() {
         };
         proposal(&command)
     };
-    let channel = cluster.channel_as(&Role::Node(NodeId::new(2))).await;
-    let mut calls = ClusterClient::new(channel);
+    let mut calls = cluster.calls_as_node(2).await;
     let refused = calls.propose_for_node(register(3)).await.unwrap_err();
     assert_eq!(refused.code(), Code::InvalidArgument);
     assert!(refused.message().contains("cannot register node 3"));
@@ -285,8 +272,7 @@ async fn a_node_registers_only_itself() {
 #[tokio::test]
 async fn a_node_reports_only_about_its_own_shards() {
     let cluster = Cluster::start().await;
-    let stranger = Role::Node(NodeId::new(9));
-    let mut calls = ClusterClient::new(cluster.channel_as(&stranger).await);
+    let mut calls = cluster.calls_as_node(9).await;
     let (shard, epoch) = (ShardId::new(1), Epoch::new(1));
     for command in [
         SystemCommand::ShardOutgrown { shard, epoch },
@@ -304,8 +290,7 @@ async fn a_node_cannot_change_settings() {
     let cluster = Cluster::start().await;
     let command = SystemCommand::ChangeSetting(SettingChange::FinishUpgrade);
     let request = proposal(&command);
-    let member = Role::Node(NodeId::new(2));
-    let mut calls = ClusterClient::new(cluster.channel_as(&member).await);
+    let mut calls = cluster.calls_as_node(2).await;
     let refused = calls.propose_for_node(request).await.unwrap_err();
     assert_eq!(refused.code(), Code::InvalidArgument);
     assert!(refused.message().contains("only a gateway"), "{refused}");

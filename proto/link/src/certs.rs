@@ -52,6 +52,9 @@ pub enum CertificateError {
     /// Generating the key or signing the certificate failed.
     #[error("cannot create the key or certificate")]
     Create(#[from] rcgen::Error),
+    /// The certificate to renew has no usable identity.
+    #[error(transparent)]
+    Identity(#[from] crate::IdentityError),
 }
 
 /// First day (inclusive) and last day (exclusive) of validity: year, month, day, UTC.
@@ -87,7 +90,12 @@ impl CertificateAuthority {
     /// # Errors
     /// `cluster_id` is invalid.
     pub fn new(cluster_id: &str) -> Result<CertificateAuthority, CertificateError> {
-        Self::self_signed(cluster_id, authority_params(cluster_id)?, new_key()?)
+        let params = authority_params(
+            cluster_id,
+            "Quorate development authority",
+            VALID_FOR_DEVELOPMENT,
+        )?;
+        Self::self_signed(cluster_id, params, new_key()?)
     }
 
     /// Creates an authority with a new key, the given validity, and a name that no other one has.
@@ -101,10 +109,7 @@ impl CertificateAuthority {
         let key = new_key()?;
         // A revocation list names its authority only by this.
         let tag = HEXLOWER.encode(&Sha256::digest(key.public_key_raw())[..6]);
-        let named = params(&format!("Quorate authority {tag}"), validity);
-        let mut params = authority_params(cluster_id)?;
-        params.distinguished_name = named.distinguished_name;
-        (params.not_before, params.not_after) = (named.not_before, named.not_after);
+        let params = authority_params(cluster_id, &format!("Quorate authority {tag}"), validity)?;
         Self::self_signed(cluster_id, params, key)
     }
 
@@ -303,11 +308,15 @@ fn new_key() -> Result<KeyPair, rcgen::Error> {
     KeyPair::generate_for(&rcgen::PKCS_ECDSA_P256_SHA256)
 }
 
-fn authority_params(cluster_id: &str) -> Result<CertificateParams, CertificateError> {
+fn authority_params(
+    cluster_id: &str,
+    name: &str,
+    validity: Validity,
+) -> Result<CertificateParams, CertificateError> {
     if !is_cluster_id(cluster_id) {
         return Err(CertificateError::ClusterId);
     }
-    let mut params = params("Quorate development authority", VALID_FOR_DEVELOPMENT);
+    let mut params = params(name, validity);
     params.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     params.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
     params.subject_alt_names = vec![SanType::URI(authority_uri(cluster_id).try_into()?)];
@@ -420,7 +429,8 @@ mod tests {
 
     #[test]
     fn an_authority_whose_name_would_be_shortened_is_refused() {
-        let (key, mut params) = (new_key().unwrap(), authority_params("demo").unwrap());
+        let key = new_key().unwrap();
+        let mut params = authority_params("demo", "first", VALID_FOR_DEVELOPMENT).unwrap();
         let common_name = DnType::CustomDnType(vec![2, 5, 4, 3]);
         params.distinguished_name.push(common_name, "a second one");
         let ca_pem = params.self_signed(&key).unwrap().pem();

@@ -115,12 +115,6 @@ impl ConcurrencyLimit {
         time >= 2 * self.typical.min(self.target())
     }
 
-    /// The time between two calls that end, while there are many.
-    pub fn interval(&mut self, now: Duration) -> Duration {
-        let calls = self.taken(now).max(PLACES_MIN as u32);
-        self.typical / calls
-    }
-
     /// Takes a place for a call, if one is free.
     pub fn start(&mut self, now: Duration) -> Option<Started> {
         if self.taken(now) >= self.places() {

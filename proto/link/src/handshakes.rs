@@ -17,7 +17,7 @@ use std::{
     time::Duration,
 };
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use crate::{env::Env, limits, shares::Network};
@@ -80,7 +80,7 @@ impl Handshakes {
 
     fn try_place(self: &Arc<Self>, network: Network) -> Option<Place> {
         let now = self.env.monotonic();
-        let mut state = self.state();
+        let mut state = self.state.lock();
         if state.handshakes.len() >= self.max {
             let number = state.replaceable(network, now, self.max)?;
             let old = state.handshakes.remove(&number);
@@ -102,10 +102,6 @@ impl Handshakes {
             number,
             replaced,
         })
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock()
     }
 }
 
@@ -143,7 +139,13 @@ impl State {
 impl Place {
     /// The peer has sent nothing, so that another connection may take this place.
     pub(crate) fn set_silent(&self, silent: bool) {
-        if let Some(handshake) = self.handshakes.state().handshakes.get_mut(&self.number) {
+        if let Some(handshake) = self
+            .handshakes
+            .state
+            .lock()
+            .handshakes
+            .get_mut(&self.number)
+        {
             handshake.silent = silent;
         }
         if silent {
@@ -156,7 +158,13 @@ impl Place {
         let mut handshake = pin!(handshake);
         poll_fn(|cx| {
             let now = self.handshakes.env.monotonic();
-            if let Some(own) = self.handshakes.state().handshakes.get_mut(&self.number) {
+            if let Some(own) = self
+                .handshakes
+                .state
+                .lock()
+                .handshakes
+                .get_mut(&self.number)
+            {
                 own.progressed_at = now;
             }
             handshake.as_mut().poll(cx)
@@ -172,7 +180,7 @@ impl Place {
 
 impl Drop for Place {
     fn drop(&mut self) {
-        self.handshakes.state().handshakes.remove(&self.number);
+        self.handshakes.state.lock().handshakes.remove(&self.number);
         self.handshakes.changed.notify_one();
     }
 }
@@ -232,7 +240,7 @@ mod tests {
         let handshakes = Handshakes::new(1, Env::system());
         let here = network("192.0.2.1");
         let _place = handshakes.try_place(here).unwrap();
-        let mut state = handshakes.state();
+        let mut state = handshakes.state.lock();
         let started_at = state.handshakes[&0].started_at;
         // It never pauses for long, and is never finished.
         for (progressed_at, stalled_at) in [
@@ -257,9 +265,9 @@ mod tests {
     fn a_handshake_progresses_whenever_its_peer_sends_something() {
         let handshakes = Handshakes::new(1, Env::system());
         let place = handshakes.try_place(network("192.0.2.1")).unwrap();
-        let started_at = handshakes.state().handshakes[&0].started_at;
+        let started_at = handshakes.state.lock().handshakes[&0].started_at;
         let result = place.run(std::future::ready(7)).now_or_never();
         assert_eq!(result, Some(7));
-        assert!(handshakes.state().handshakes[&0].progressed_at > started_at);
+        assert!(handshakes.state.lock().handshakes[&0].progressed_at > started_at);
     }
 }

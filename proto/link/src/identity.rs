@@ -102,11 +102,11 @@ pub enum IdentityError {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Identity {
     cluster_id: String,
-    subject: Subject,
+    pub(crate) subject: Subject,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Subject {
+pub(crate) enum Subject {
     Role(Role),
     Integration(Integration),
 }

@@ -8,7 +8,7 @@ use std::fmt;
 use quorate_proto::status::{ErrorReason, to_status};
 use tonic::{Request, Status};
 
-use crate::identity::{Identity, IdentityError, SCHEME, is_peer_name, peer_identity};
+use crate::identity::{IdentityError, SCHEME, is_peer_name, peer_identity};
 
 /// The one interface that a connected system may use.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -80,18 +80,6 @@ impl fmt::Display for Integration {
     }
 }
 
-/// The connected system that a certificate (DER) names in `cluster_id`.
-///
-/// # Errors
-/// It names none there; see [`IdentityError`].
-pub fn integration_of(
-    certificate_der: &[u8],
-    cluster_id: &str,
-) -> Result<Integration, IdentityError> {
-    let identity = Identity::read(certificate_der)?;
-    identity.integration_in(cluster_id).cloned()
-}
-
 /// The connected system that sent this request over a [`crate::TlsServer`] connection.
 ///
 /// # Errors
@@ -143,7 +131,7 @@ mod tests {
         let system = Integration::new("warehouse", IntegrationRole::Feed);
         let issued = authority.issue_integration(&system, VALID_FOR_DEVELOPMENT);
         let first = read(&issued.unwrap().cert_pem);
-        let renewed = authority.renew_integration(&first, &system, VALID_FOR_DEVELOPMENT);
+        let renewed = authority.renew(&first, VALID_FOR_DEVELOPMENT);
         for certificate in [first, read(&renewed.unwrap())] {
             assert_eq!(certificate.integration("demo"), Ok(system.clone()));
             let foreign = certificate.integration("other");

@@ -58,7 +58,7 @@ pub use env::{BoxFuture, Clock, Elapsed, Env, Random, Spawner, TaskEnd, TaskHand
 pub use identity::{IdentityError, Role, peer_role, role_of};
 pub use integration::{Integration, IntegrationRole, peer_integration};
 pub use operator::{Operator, OperatorRole};
-pub use rotation::{CertificateMetrics, CertificateState, Certificates, Reloadable};
+pub use rotation::{CertificateState, Certificates, Reloadable};
 pub use sealing::{ClearId, SealError, SealingKey, SealingSecret, UnsealError};
 pub use set_clock::{CLOCK_SPEED_MAX, SetClock};
 pub use shares::{Share, Shares};

@@ -33,9 +33,9 @@ pub const HANDSHAKE_STALLED: Duration = Duration::from_secs(1);
 pub const HANDSHAKE_PAUSE_MAX: Duration = Duration::from_millis(400);
 
 /// The first bits of an IPv4 address that count as one network: the addresses of a /24 usually have one owner.
-pub const NETWORK_BITS_V4: u32 = 24;
+pub const NETWORK_BITS_V4: u8 = 24;
 /// The same for IPv6: providers assign a /56 to a customer.
-pub const NETWORK_BITS_V6: u32 = 56;
+pub const NETWORK_BITS_V6: u8 = 56;
 
 /// One in so many places is kept for small networks. A network is small while it holds at most one place for so many free ones. All
 /// terminals may be behind one load balancer, so this must not cost many places.

@@ -7,25 +7,18 @@ use std::{
     collections::VecDeque,
     io::{self, Write},
     mem,
-    sync::{Arc, LazyLock},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering::Relaxed},
+    },
 };
 
-use parking_lot::{Condvar, Mutex, MutexGuard};
-use prometheus_client::{metrics::counter::Counter, registry::Registry};
+use parking_lot::{Condvar, Mutex};
 
 use crate::{env::Env, limits};
 
 /// A process has one log, so this count is the process's.
-static DROPPED_LINES: LazyLock<Counter> = LazyLock::new(Counter::default);
-
-/// Adds the metric of the log to `registry`.
-pub fn register(registry: &mut Registry) {
-    registry.register(
-        "log_lines_dropped",
-        "Log lines that were dropped because their destination was slow, full or closed",
-        DROPPED_LINES.clone(),
-    );
-}
+pub(crate) static DROPPED_LINES: AtomicU64 = AtomicU64::new(0);
 
 /// A bounded queue of lines, and a thread that writes them. The thread runs until the process ends.
 #[derive(Default)]
@@ -49,19 +42,11 @@ struct State {
 }
 
 impl LogQueue {
-    /// Starts the thread that writes to `destination`, which should have no buffer.
+    /// Starts the thread that writes to `destination`, which should have no buffer. `format` turns the queue's own warning about dropped lines into a line of this log.
     ///
     /// # Errors
     /// The thread cannot be created.
-    pub fn start(destination: impl Write + Send + 'static, env: &Env) -> io::Result<Arc<Self>> {
-        Self::start_with_format(destination, str::to_owned, env)
-    }
-
-    /// As [`LogQueue::start`]. `format` turns the queue's own warning about dropped lines into a line of this log.
-    ///
-    /// # Errors
-    /// The thread cannot be created.
-    pub fn start_with_format(
+    pub fn start(
         destination: impl Write + Send + 'static,
         format: impl Fn(&str) -> String + Send + 'static,
         env: &Env,
@@ -74,7 +59,7 @@ impl LogQueue {
 
     /// Queues a line, which includes its line break. A full queue drops its oldest lines: the newest say why a process ends.
     pub fn push(&self, line: Vec<u8>) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         while state.bytes + line.len() > limits::LOG_QUEUE_BYTES_MAX && state.pop().is_some() {
             state.count_dropped();
         }
@@ -89,7 +74,7 @@ impl LogQueue {
     pub fn drain(&self) {
         let is_busy =
             |state: &mut State| !state.is_stalled && (state.is_writing || !state.lines.is_empty());
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let wait = self
             .drained
             .wait_while_for(&mut state, is_busy, limits::LOG_FLUSH_TIMEOUT);
@@ -110,7 +95,7 @@ impl LogQueue {
                 }
             }
             let written = destination.write_all(&line);
-            let mut state = self.state();
+            let mut state = self.state.lock();
             state.unreported += unreported;
             if written.is_err() {
                 state.count_dropped();
@@ -124,7 +109,7 @@ impl LogQueue {
 
     /// Waits for the next line. Returns it with the number of lines that were dropped before it.
     fn take(&self) -> (Vec<u8>, u64) {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         loop {
             if let Some(line) = state.pop() {
                 state.is_writing = true;
@@ -132,10 +117,6 @@ impl LogQueue {
             }
             self.queued.wait(&mut state);
         }
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock()
     }
 }
 
@@ -148,7 +129,7 @@ impl State {
 
     fn count_dropped(&mut self) {
         self.unreported += 1;
-        DROPPED_LINES.inc();
+        DROPPED_LINES.fetch_add(1, Relaxed);
     }
 }
 
@@ -179,13 +160,13 @@ mod tests {
     fn a_stalled_reader_blocks_no_caller_and_gets_the_newest_lines() {
         const LINES: usize = 3 * limits::LOG_QUEUE_BYTES_MAX / 1000;
         let (reader, writer) = io::pipe().unwrap();
-        let queue = LogQueue::start(writer, &Env::system()).unwrap();
+        let queue = LogQueue::start(writer, str::to_owned, &Env::system()).unwrap();
         for number in 1..=LINES {
             queue.push(format!("{number:999}\n").into_bytes());
         }
-        assert!(queue.state().bytes <= limits::LOG_QUEUE_BYTES_MAX);
+        assert!(queue.state.lock().bytes <= limits::LOG_QUEUE_BYTES_MAX);
         queue.drain();
-        assert!(queue.state().is_stalled);
+        assert!(queue.state.lock().is_stalled);
 
         let (mut read, mut dropped) = (0, 0);
         for line in BufReader::new(reader).lines().map(Result::unwrap) {
@@ -198,7 +179,7 @@ mod tests {
             }
         }
         assert_eq!(read + dropped, LINES);
-        assert!(dropped > 0 && DROPPED_LINES.get() >= dropped as u64);
+        assert!(dropped > 0 && DROPPED_LINES.load(Relaxed) >= dropped as u64);
     }
 
     /// Fails its first writes.
@@ -227,7 +208,12 @@ mod tests {
         let (written, bytes) = mpsc::channel();
         // Two lines, and the notice between them.
         let failures = 3;
-        let queue = LogQueue::start(FullDisk { failures, written }, &Env::system()).unwrap();
+        let queue = LogQueue::start(
+            FullDisk { failures, written },
+            str::to_owned,
+            &Env::system(),
+        )
+        .unwrap();
         for line in ["one\n", "two\n", "three!"] {
             queue.push(line.into());
         }

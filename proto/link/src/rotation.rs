@@ -4,8 +4,6 @@
 //! which they were opened, unless the client's certificate is revoked. Files that other processes would not accept are not used: the process keeps what it has, and
 //! reports why.
 
-mod metrics;
-
 use std::{fmt, sync::Arc, time::Duration};
 
 use futures_util::{
@@ -15,21 +13,19 @@ use futures_util::{
 use rustls::{
     ClientConfig, RootCertStore,
     client::{WebPkiServerVerifier, danger::ServerCertVerifier as _},
-    pki_types::{CertificateDer, ServerName, UnixTime, pem::PemObject as _},
+    pki_types::{ServerName, UnixTime},
     server::WebPkiClientVerifier,
 };
 use tokio::sync::watch;
-use x509_parser::prelude::{ASN1Time, FromDer as _, X509Certificate};
-
-pub use metrics::CertificateMetrics;
+use x509_parser::prelude::ASN1Time;
 
 use crate::{
-    certs::History,
+    certs::{Certificate, History},
     client::{TlsClient, config_with_certificate},
     env::{Elapsed, Env},
     identity::{GATEWAY_SERVER_NAME, IdentityError, NODE_SERVER_NAME, Role, node_server_name},
     limits,
-    tls::{ClientAuth, ServerSettings, TlsError, TlsMaterial, TlsServer, provider, without_bom},
+    tls::{ClientAuth, ServerSettings, TlsError, TlsMaterial, TlsServer, provider},
 };
 
 /// A value that is read from files, and read again when they change.
@@ -142,14 +138,6 @@ impl Certificates {
             .check_unexpired(self.env.wall_time().machine_ms)
     }
 
-    /// Checks files as other processes would now, and uses them.
-    ///
-    /// # Errors
-    /// Some would refuse them, for example because they have expired or lack a name. Nothing is changed.
-    pub fn verify(&self, material: &TlsMaterial) -> Result<CertificateState, TlsError> {
-        self.use_material(material)
-    }
-
     /// Uses each change, and logs a warning once a day while there is a reason. Never returns.
     pub async fn follow(self: Arc<Self>, changes: BoxStream<'static, Result<TlsMaterial, String>>) {
         let mut changes = changes.chain(stream::pending());
@@ -174,10 +162,8 @@ impl Certificates {
     }
 
     fn replace(&self, change: Result<TlsMaterial, String>) {
-        let used = change.and_then(|material| {
-            let used = self.use_material(&material);
-            used.map_err(|error| error.to_string())
-        });
+        let used =
+            change.and_then(|material| self.verify(&material).map_err(|error| error.to_string()));
         match used {
             Ok(state) => {
                 tracing::info!(
@@ -191,8 +177,11 @@ impl Certificates {
         }
     }
 
-    /// Changes nothing if any part of the material cannot be used.
-    fn use_material(&self, material: &TlsMaterial) -> Result<CertificateState, TlsError> {
+    /// Checks files as other processes would now, and uses them.
+    ///
+    /// # Errors
+    /// Some would refuse them, for example because they have expired or lack a name. Nothing is changed.
+    pub fn verify(&self, material: &TlsMaterial) -> Result<CertificateState, TlsError> {
         check_role(material, &self.role, &self.cluster_id)?;
         let authorities = TlsMaterial::roots(&material.ca_pem)?;
         let now = unix_time(self.env.wall_time().machine_ms);
@@ -213,21 +202,17 @@ impl CertificateState {
     fn of(material: &TlsMaterial) -> Result<CertificateState, TlsError> {
         let mut valid_from_ms = 0;
         let mut expires_ms = i64::MAX;
-        for certificate in material.chain()? {
-            let (from_ms, until_ms) = lifetime(&certificate).ok_or(TlsError::Certificate)?;
-            valid_from_ms = valid_from_ms.max(from_ms);
-            expires_ms = expires_ms.min(until_ms);
+        for certificate in Certificate::all_in(&material.cert_pem)? {
+            valid_from_ms = valid_from_ms.max(certificate.valid_from_ms());
+            expires_ms = expires_ms.min(certificate.expires_ms());
         }
         let at = unix_time(valid_from_ms);
         verify(material, TlsMaterial::roots(&material.ca_pem)?, at)?;
         let mut authority_expires_ms = 0;
-        for authority in CertificateDer::pem_slice_iter(without_bom(&material.ca_pem)) {
-            let authority = authority.map_err(|_| TlsError::Authority)?;
-            let (_, until_ms) = lifetime(&authority).ok_or(TlsError::Authority)?;
-            let mut alone = RootCertStore::empty();
-            alone.add(authority).map_err(|_| TlsError::Authority)?;
-            if verify(material, Arc::new(alone), at).is_ok() {
-                authority_expires_ms = authority_expires_ms.max(until_ms);
+        for authority in Certificate::all_in(&material.ca_pem).map_err(|_| TlsError::Authority)? {
+            let alone = TlsMaterial::roots(authority.pem().as_bytes())?;
+            if verify(material, alone, at).is_ok() {
+                authority_expires_ms = authority_expires_ms.max(authority.expires_ms());
             }
         }
         Ok(CertificateState {
@@ -329,14 +314,6 @@ fn verify_as_server(material: &TlsMaterial, role: &Role, at: UnixTime) -> Result
         verified.map_err(TlsError::Unaccepted)?;
     }
     Ok(())
-}
-
-/// The first and the last moment at which a certificate is valid, Unix milliseconds.
-fn lifetime(certificate: &CertificateDer<'_>) -> Option<(i64, i64)> {
-    let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
-    let validity = certificate.validity();
-    let in_ms = |time: ASN1Time| time.timestamp().saturating_mul(1000);
-    Some((in_ms(validity.not_before), in_ms(validity.not_after)))
 }
 
 fn unix_time(unix_ms: i64) -> UnixTime {

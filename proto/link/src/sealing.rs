@@ -6,6 +6,7 @@
 
 use std::fmt;
 
+use data_encoding::HEXLOWER;
 use hpke::{
     Deserializable as _, Kem as _, OpModeR, OpModeS, Serializable as _, aead::ChaCha20Poly1305,
     kdf::HkdfSha256, kem::X25519HkdfSha256, single_shot_open, single_shot_seal_with_rng,
@@ -75,12 +76,7 @@ impl SealingKey {
     /// Takes an X25519 public key. Its id is the first 8 bytes of its SHA-256, in hexadecimal.
     #[must_use]
     pub fn from_public(public: [u8; 32]) -> Self {
-        let mut id = String::with_capacity(16);
-        for byte in &Sha256::digest(public)[..8] {
-            for digit in [byte >> 4, byte & 0xf] {
-                id.extend(char::from_digit(u32::from(digit), 16));
-            }
-        }
+        let id = HEXLOWER.encode(&Sha256::digest(public)[..8]);
         Self { id, public }
     }
 

@@ -3,13 +3,10 @@
 //! Many clients may have the same address, behind a load balancer for instance. While there are enough places, everybody
 //! gets one. The last ones are kept for networks that hold few, and it takes dozens of networks to use them up.
 
-use std::{
-    collections::HashMap,
-    net::{IpAddr, Ipv4Addr, Ipv6Addr},
-    sync::Arc,
-};
+use std::{collections::HashMap, net::IpAddr, sync::Arc};
 
-use parking_lot::{Mutex, MutexGuard};
+use ipnet::IpNet;
+use parking_lot::Mutex;
 
 use crate::limits;
 
@@ -21,16 +18,13 @@ impl Network {
     /// The network of an address.
     #[must_use]
     pub fn of(address: IpAddr) -> Network {
-        Network(match address.to_canonical() {
-            IpAddr::V4(address) => {
-                let bits = address.to_bits() & (u32::MAX << (32 - limits::NETWORK_BITS_V4));
-                Ipv4Addr::from_bits(bits).into()
-            }
-            IpAddr::V6(address) => {
-                let bits = address.to_bits() & (u128::MAX << (128 - limits::NETWORK_BITS_V6));
-                Ipv6Addr::from_bits(bits).into()
-            }
-        })
+        let address = address.to_canonical();
+        let bits = if address.is_ipv4() {
+            limits::NETWORK_BITS_V4
+        } else {
+            limits::NETWORK_BITS_V6
+        };
+        Network(IpNet::new_assert(address, bits).network())
     }
 }
 
@@ -82,13 +76,13 @@ impl Shares {
     /// The places that are taken now.
     #[must_use]
     pub fn in_use(&self) -> usize {
-        self.taken().all
+        self.taken.lock().all
     }
 
     /// How often a client has got no place.
     #[must_use]
     pub fn refused(&self) -> u64 {
-        self.taken().refused
+        self.taken.lock().refused
     }
 
     /// Takes places for a client; `None` if there are not enough, or if few are left and its network has its share.
@@ -97,13 +91,13 @@ impl Shares {
             if let Some(overflow) = &self.overflow {
                 return overflow.take(address, places);
             }
-            self.taken().refused += 1;
+            self.taken.lock().refused += 1;
             None
         })
     }
 
     fn take_own(self: &Arc<Self>, network: Network, places: usize) -> Option<Share> {
-        let mut taken = self.taken();
+        let mut taken = self.taken.lock();
         let all = taken.all.checked_add(places)?;
         if all > self.max {
             return None;
@@ -123,10 +117,6 @@ impl Shares {
             places,
         })
     }
-
-    fn taken(&self) -> MutexGuard<'_, Taken> {
-        self.taken.lock()
-    }
 }
 
 impl Share {
@@ -139,7 +129,7 @@ impl Share {
 
 impl Drop for Share {
     fn drop(&mut self) {
-        let mut taken = self.shares.taken();
+        let mut taken = self.shares.taken.lock();
         taken.all -= self.places;
         if let Some(own) = taken.by_network.get_mut(&self.network) {
             *own -= self.places;
@@ -182,8 +172,8 @@ mod tests {
         drop(first);
         assert!(take("192.0.2.1").is_some());
         drop(others);
-        assert_eq!(shares.taken().all, 0);
-        assert!(shares.taken().by_network.is_empty());
+        assert_eq!(shares.taken.lock().all, 0);
+        assert!(shares.taken.lock().by_network.is_empty());
     }
 
     #[test]

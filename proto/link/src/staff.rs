@@ -17,7 +17,7 @@ use crate::{
 /// Its value is `auditor+support/kim@example.org`, in UTF-8. The roles are first, because a name may have a slash.
 const HEADER: &str = "quorate-staff-bin";
 
-/// Its value is the hash of the account. Consoles of release 1.0.0 do not send it.
+/// Its value is the hash of the account.
 const ACCOUNT_HEADER: &str = "quorate-staff-account-bin";
 
 /// The name of a certificate cannot have its colon.

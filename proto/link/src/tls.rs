@@ -25,7 +25,7 @@ use std::{
 };
 
 use futures_util::task::AtomicWaker;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use rustls::{
     CertificateError, HandshakeKind, RootCertStore, ServerConfig, ServerConnection,
     crypto::{
@@ -451,16 +451,12 @@ impl Reading {
             let closed = io::Error::new(io::ErrorKind::ConnectionAborted, "closed by the server");
             return Poll::Ready(Err(closed));
         }
-        let mut pause = self.pause();
+        let mut pause = self.pause.lock();
         if let Some((_, timer)) = &mut *pause {
             ready!(timer.as_mut().poll(cx));
             *pause = None;
         }
         Poll::Ready(Ok(()))
-    }
-
-    fn pause(&self) -> MutexGuard<'_, Option<(Duration, BoxFuture<'static, ()>)>> {
-        self.pause.lock()
     }
 }
 
@@ -479,7 +475,7 @@ impl PeerInfo {
 
     /// Reads nothing from the connection before this monotonic time. Answers are still sent.
     pub fn pause_reading(&self, until: Duration, env: &Env) {
-        let mut pause = self.reading.pause();
+        let mut pause = self.reading.pause.lock();
         if pause.as_ref().is_none_or(|(end, _)| *end < until) {
             let timer = env.clock.sleep(until.saturating_sub(env.monotonic()));
             *pause = Some((until, timer));

@@ -45,35 +45,53 @@ fn require_gateway(request: Request<()>) -> Result<Request<()>, Status> {
     }
 }
 
-/// Serves the health service as node 1. If `gateway_only`, calls need the role `gateway`.
-async fn serve(
-    authority: &CertificateAuthority,
-    auth: ClientAuth,
-    limits: ServerLimits,
-    gateway_only: bool,
-) -> String {
-    let env = Env::system();
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap().to_string();
-    let material = material(authority, Role::Node(NodeId(1)));
-    let incoming = TlsServer::new(&material, auth, &env)
-        .unwrap()
-        .with_limits(limits)
-        .incoming(listener);
-    let (_, health) = tonic_health::server::health_reporter();
-    let check_role = move |request: Request<()>| match gateway_only {
-        true => require_gateway(request),
-        false => Ok(request),
-    };
-    let health = tonic::service::interceptor::InterceptedService::new(health, check_role);
-    drop(env.spawn("server", async move {
-        Server::builder()
-            .add_service(health)
-            .serve_with_incoming(incoming)
-            .await
-            .unwrap();
-    }));
-    address
+/// Node 1 of a new authority. It serves the health service.
+struct Node {
+    authority: CertificateAuthority,
+    address: String,
+}
+
+impl Node {
+    async fn open_to_all(limits: ServerLimits) -> Node {
+        Node::start(ClientAuth::Optional, limits, Ok).await
+    }
+
+    /// Every call passes `intercept` first.
+    async fn start(
+        auth: ClientAuth,
+        limits: ServerLimits,
+        intercept: fn(Request<()>) -> Result<Request<()>, Status>,
+    ) -> Node {
+        let (authority, env) = (authority(), Env::system());
+        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let address = listener.local_addr().unwrap().to_string();
+        let material = material(&authority, Role::Node(NodeId(1)));
+        let tls = TlsServer::new(&material, auth, &env).unwrap();
+        let incoming = tls.with_limits(limits).incoming(listener);
+        let (_, health) = tonic_health::server::health_reporter();
+        let health = tonic::service::interceptor::InterceptedService::new(health, intercept);
+        let router = Server::builder().add_service(health);
+        drop(env.spawn("server", async move {
+            router.serve_with_incoming(incoming).await.unwrap();
+        }));
+        Node { authority, address }
+    }
+
+    fn client_as(&self, role: Role) -> TlsClient {
+        TlsClient::new(&material(&self.authority, role), &Env::system()).unwrap()
+    }
+
+    fn anonymous_client(&self) -> TlsClient {
+        TlsClient::anonymous(self.authority.cert_pem().as_bytes(), &Env::system()).unwrap()
+    }
+
+    async fn call_by(&self, client: &TlsClient) -> Result<(), Option<Status>> {
+        call(client, &self.address, &node_server_name(NodeId(1))).await
+    }
+
+    async fn call_anonymously(&self) -> Result<(), Option<Status>> {
+        self.call_by(&self.anonymous_client()).await
+    }
 }
 
 async fn call(client: &TlsClient, address: &str, name: &str) -> Result<(), Option<Status>> {
@@ -103,146 +121,87 @@ fn rejected(outcome: Result<(), Option<Status>>) -> bool {
 }
 
 #[tokio::test]
-async fn a_call_succeeds_over_mutual_tls() {
-    let authority = authority();
-    let address = serve(
-        &authority,
+async fn a_call_needs_a_name_of_the_server_and_the_right_role() {
+    let node = Node::start(
         ClientAuth::Required,
         ServerLimits::default(),
-        true,
+        require_gateway,
     )
     .await;
-    let client = material(&authority, Role::Gateway("a".into()));
-    let client = TlsClient::new(&client, &Env::system()).unwrap();
+    let gateway = node.client_as(Role::Gateway("a".into()));
     for name in [&*node_server_name(NodeId(1)), NODE_SERVER_NAME] {
-        call(&client, &address, name).await.unwrap();
+        call(&gateway, &node.address, name).await.unwrap();
     }
-}
-
-#[tokio::test]
-async fn a_client_verifies_the_server_name() {
-    let authority = authority();
-    let address = serve(
-        &authority,
-        ClientAuth::Required,
-        ServerLimits::default(),
-        false,
-    )
-    .await;
-    let client = material(&authority, Role::Gateway("a".into()));
-    let client = TlsClient::new(&client, &Env::system()).unwrap();
     for name in [
         &node_server_name(NodeId(2)),
         GATEWAY_SERVER_NAME,
         "localhost",
     ] {
-        let outcome = call(&client, &address, name).await;
+        let outcome = call(&gateway, &node.address, name).await;
         assert!(rejected(outcome), "node 1 was accepted as {name}");
     }
-}
 
-#[tokio::test]
-async fn a_wrong_role_is_rejected_with_the_reason() {
-    let authority = authority();
-    let address = serve(
-        &authority,
-        ClientAuth::Required,
-        ServerLimits::default(),
-        true,
-    )
-    .await;
-    let client = material(&authority, Role::operator("kim"));
-    let client = TlsClient::new(&client, &Env::system()).unwrap();
-    let status = call(&client, &address, &node_server_name(NodeId(1)))
-        .await
-        .unwrap_err()
-        .unwrap();
+    let operator = node.client_as(Role::operator("kim"));
+    let status = node.call_by(&operator).await.unwrap_err().unwrap();
     assert_eq!(reason_of(&status), Some(ErrorReason::RoleRequired));
 }
 
 #[tokio::test]
 async fn clients_without_a_certificate_need_an_optional_server() {
-    let authority = authority();
-    let client = TlsClient::anonymous(authority.cert_pem().as_bytes(), &Env::system()).unwrap();
-    let name = node_server_name(NodeId(1));
+    let limits = ServerLimits::default();
+    let required = Node::start(ClientAuth::Required, limits, Ok).await;
+    assert!(rejected(required.call_anonymously().await));
 
-    let required = serve(
-        &authority,
-        ClientAuth::Required,
-        ServerLimits::default(),
-        false,
-    )
-    .await;
-    assert!(rejected(call(&client, &required, &name).await));
+    let optional = Node::open_to_all(limits).await;
+    optional.call_anonymously().await.unwrap();
 
-    let optional = serve(
-        &authority,
-        ClientAuth::Optional,
-        ServerLimits::default(),
-        false,
-    )
-    .await;
-    call(&client, &optional, &name).await.unwrap();
-
-    let gateway_only = serve(
-        &authority,
-        ClientAuth::Optional,
-        ServerLimits::default(),
-        true,
-    )
-    .await;
-    let status = call(&client, &gateway_only, &name)
-        .await
-        .unwrap_err()
-        .unwrap();
+    let gateway_only = Node::start(ClientAuth::Optional, limits, require_gateway).await;
+    let status = gateway_only.call_anonymously().await.unwrap_err().unwrap();
     assert_eq!(reason_of(&status), Some(ErrorReason::RoleRequired));
 }
 
 #[tokio::test]
 async fn foreign_and_expired_certificates_are_rejected() {
-    let ours = authority();
     let env = Env::system();
-    let name = node_server_name(NodeId(1));
     let gateway = Role::Gateway("a".into());
     for auth in [ClientAuth::Required, ClientAuth::Optional] {
-        let address = serve(&ours, auth, ServerLimits::default(), false).await;
+        let node = Node::start(auth, ServerLimits::default(), Ok).await;
+        let ours = &node.authority;
 
         // The client's certificate has the right cluster id and names, but is of another authority.
         let theirs = authority();
         let mut foreign = material(&theirs, gateway.clone());
         foreign.ca_pem = ours.cert_pem().as_bytes().to_vec();
         let client = TlsClient::new(&foreign, &env).unwrap();
-        assert!(rejected(call(&client, &address, &name).await), "{auth:?}");
+        assert!(rejected(node.call_by(&client).await), "{auth:?}");
 
         // The client trusts another authority than the server's.
         let client = TlsClient::anonymous(theirs.cert_pem().as_bytes(), &env).unwrap();
-        assert!(rejected(call(&client, &address, &name).await), "{auth:?}");
+        assert!(rejected(node.call_by(&client).await), "{auth:?}");
 
         let past = ((2020, 1, 1), (2021, 1, 1));
         let expired = ours.issue_valid(&gateway, &[], past).unwrap();
         let client = TlsClient::new(&ours.material(&expired), &env).unwrap();
-        assert!(rejected(call(&client, &address, &name).await), "{auth:?}");
+        assert!(rejected(node.call_by(&client).await), "{auth:?}");
     }
 }
 
 async fn handshake(
-    authority: &CertificateAuthority,
-    address: &str,
+    node: &Node,
     version: &'static rustls::SupportedProtocolVersion,
     provider: Arc<rustls::crypto::CryptoProvider>,
 ) -> std::io::Result<tokio_rustls::client::TlsStream<TcpStream>> {
     let mut roots = rustls::RootCertStore::empty();
     use rustls::pki_types::{CertificateDer, ServerName, pem::PemObject as _};
-    roots
-        .add(CertificateDer::from_pem_slice(authority.cert_pem().as_bytes()).unwrap())
-        .unwrap();
+    let authority = CertificateDer::from_pem_slice(node.authority.cert_pem().as_bytes());
+    roots.add(authority.unwrap()).unwrap();
     let mut config = rustls::ClientConfig::builder_with_provider(provider)
         .with_protocol_versions(&[version])
         .unwrap()
         .with_root_certificates(roots)
         .with_no_client_auth();
     config.alpn_protocols = vec![b"h2".to_vec()];
-    let socket = TcpStream::connect(address).await.unwrap();
+    let socket = TcpStream::connect(&node.address).await.unwrap();
     let name = ServerName::try_from(node_server_name(NodeId(1))).unwrap();
     TlsConnector::from(Arc::new(config))
         .connect(name, socket)
@@ -252,15 +211,8 @@ async fn handshake(
 /// With P-384, the handshakes of many small nodes take all their time.
 #[tokio::test]
 async fn a_handshake_uses_the_cheap_curves() {
-    let authority = authority();
-    let address = serve(
-        &authority,
-        ClientAuth::Optional,
-        ServerLimits::default(),
-        false,
-    )
-    .await;
-    let stream = handshake(&authority, &address, &rustls::version::TLS13, provider())
+    let node = Node::open_to_all(ServerLimits::default()).await;
+    let stream = handshake(&node, &rustls::version::TLS13, provider())
         .await
         .unwrap();
     assert_eq!(
@@ -269,13 +221,13 @@ async fn a_handshake_uses_the_cheap_curves() {
         "one round trip"
     );
     let group = stream.get_ref().1.negotiated_key_exchange_group().unwrap();
-    let issued = authority.issue(&Role::Node(NodeId(1)), &[]).unwrap();
+    let issued = node.authority.issue(&Role::Node(NodeId(1)), &[]).unwrap();
     let algorithm = |pem: &str| rcgen::KeyPair::from_pem(pem).unwrap().algorithm();
     let p256 = &rcgen::PKCS_ECDSA_P256_SHA256;
     assert_eq!(
         (
             group.name(),
-            algorithm(&authority.key_pem()),
+            algorithm(&node.authority.key_pem()),
             algorithm(&issued.key_pem)
         ),
         (rustls::NamedGroup::X25519, p256, p256)
@@ -284,58 +236,31 @@ async fn a_handshake_uses_the_cheap_curves() {
 
 #[tokio::test]
 async fn a_client_with_any_one_curve_is_accepted() {
-    let authority = authority();
-    let address = serve(
-        &authority,
-        ClientAuth::Optional,
-        ServerLimits::default(),
-        false,
-    )
-    .await;
+    let node = Node::open_to_all(ServerLimits::default()).await;
     for &group in rustls::crypto::ring::ALL_KX_GROUPS {
         let mut provider = Arc::unwrap_or_clone(provider());
         provider.kx_groups = vec![group];
-        let outcome = handshake(
-            &authority,
-            &address,
-            &rustls::version::TLS13,
-            provider.into(),
-        )
-        .await;
+        let outcome = handshake(&node, &rustls::version::TLS13, provider.into()).await;
         assert!(outcome.is_ok(), "{group:?}");
     }
 }
 
 #[tokio::test]
 async fn tls_1_2_is_rejected() {
-    let authority = authority();
-    let address = serve(
-        &authority,
-        ClientAuth::Optional,
-        ServerLimits::default(),
-        false,
-    )
-    .await;
+    let node = Node::open_to_all(ServerLimits::default()).await;
     for (version, accepted) in [
         (&rustls::version::TLS12, false),
         (&rustls::version::TLS13, true),
     ] {
-        let outcome = handshake(&authority, &address, version, provider()).await;
+        let outcome = handshake(&node, version, provider()).await;
         assert_eq!(outcome.is_ok(), accepted, "{version:?}");
     }
 }
 
 #[tokio::test]
 async fn plaintext_is_rejected() {
-    let authority = authority();
-    let address = serve(
-        &authority,
-        ClientAuth::Optional,
-        ServerLimits::default(),
-        false,
-    )
-    .await;
-    let mut socket = TcpStream::connect(&address).await.unwrap();
+    let node = Node::open_to_all(ServerLimits::default()).await;
+    let mut socket = TcpStream::connect(&node.address).await.unwrap();
     socket
         .write_all(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n\0\0\0\x04\0\0\0\0\0")
         .await
@@ -348,48 +273,31 @@ async fn plaintext_is_rejected() {
 
 #[tokio::test]
 async fn stalled_handshakes_time_out_and_free_their_slots() {
-    let authority = authority();
     let limits = ServerLimits {
         handshake_timeout: Duration::from_millis(200),
         handshakes_max: 2,
         ..ServerLimits::default()
     };
-    let address = serve(&authority, ClientAuth::Optional, limits, false).await;
+    let node = Node::open_to_all(limits).await;
     let mut silent = Vec::new();
     for _ in 0..4 {
-        silent.push(TcpStream::connect(&address).await.unwrap());
+        silent.push(TcpStream::connect(&node.address).await.unwrap());
     }
-    let client = TlsClient::anonymous(authority.cert_pem().as_bytes(), &Env::system()).unwrap();
-    call(&client, &address, &node_server_name(NodeId(1)))
-        .await
-        .unwrap();
+    node.call_anonymously().await.unwrap();
     // The server has closed the first stalled connection.
     assert_eq!(silent[0].read(&mut [0; 1]).await.unwrap(), 0);
 }
 
 #[tokio::test]
 async fn the_server_can_disconnect_a_peer() {
-    let authority = authority();
-    let env = Env::system();
-    let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let address = listener.local_addr().unwrap().to_string();
-    let server = material(&authority, Role::Node(NodeId(1)));
-    let incoming = TlsServer::new(&server, ClientAuth::Optional, &env)
-        .unwrap()
-        .incoming(listener);
-    let (_, health) = tonic_health::server::health_reporter();
     let disconnect = |request: Request<()>| {
         request.extensions().get::<PeerInfo>().unwrap().disconnect();
         Ok(request)
     };
-    let health = tonic::service::interceptor::InterceptedService::new(health, disconnect);
-    drop(env.spawn("server", async move {
-        let server = Server::builder().add_service(health);
-        server.serve_with_incoming(incoming).await.unwrap();
-    }));
-    let client = TlsClient::anonymous(authority.cert_pem().as_bytes(), &env).unwrap();
-    let name = node_server_name(NodeId(1));
-    let channel = client.connect(&address, &name, ChannelOptions::default());
+    let node = Node::start(ClientAuth::Optional, ServerLimits::default(), disconnect).await;
+
+    let (client, name) = (node.anonymous_client(), node_server_name(NodeId(1)));
+    let channel = client.connect(&node.address, &name, ChannelOptions::default());
     let mut client = HealthClient::new(channel.await.unwrap());
     // The first answer may still arrive. This stream would last for ever.
     if let Ok(watched) = client.watch(HealthCheckRequest::default()).await {
@@ -456,21 +364,17 @@ async fn connections_end_at_their_age_and_the_next_call_opens_another() {
 
 #[tokio::test]
 async fn silent_connections_keep_nobody_out() {
-    let authority = authority();
     let limits = ServerLimits {
         // Longer than the client waits: places must not depend on it.
         handshake_timeout: Duration::from_secs(600),
         ..ServerLimits::default()
     };
-    let address = serve(&authority, ClientAuth::Optional, limits, false).await;
+    let node = Node::open_to_all(limits).await;
     let mut silent = Vec::new();
     for _ in 0..limits.handshakes_max + 44 {
-        silent.push(TcpStream::connect(&address).await.unwrap());
+        silent.push(TcpStream::connect(&node.address).await.unwrap());
     }
-    let client = TlsClient::anonymous(authority.cert_pem().as_bytes(), &Env::system()).unwrap();
-    call(&client, &address, &node_server_name(NodeId(1)))
-        .await
-        .unwrap();
+    node.call_anonymously().await.unwrap();
     // The server closes those that never send anything.
     for mut socket in silent {
         assert_eq!(socket.read(&mut [0; 1]).await.unwrap(), 0);
@@ -479,68 +383,59 @@ async fn silent_connections_keep_nobody_out() {
 
 #[tokio::test]
 async fn peers_that_stop_in_the_middle_of_a_handshake_keep_nobody_out() {
-    let authority = authority();
     let limits = ServerLimits {
         handshake_timeout: Duration::from_secs(600),
         handshakes_max: 4,
         ..ServerLimits::default()
     };
-    let address = serve(&authority, ClientAuth::Optional, limits, false).await;
+    let node = Node::open_to_all(limits).await;
     let mut stalled = FuturesUnordered::new();
     for _ in 0..=limits.handshakes_max {
-        let mut socket = TcpStream::connect(&address).await.unwrap();
+        let mut socket = TcpStream::connect(&node.address).await.unwrap();
         // The type of a TLS record, and no more.
         socket.write_all(&[22]).await.unwrap();
         stalled.push(async move { socket.read(&mut [0; 1]).await.unwrap() });
     }
     // One has replaced another, so all places are taken.
     assert_eq!(stalled.next().await, Some(0));
-    let client = TlsClient::anonymous(authority.cert_pem().as_bytes(), &Env::system()).unwrap();
-    call(&client, &address, &node_server_name(NodeId(1)))
-        .await
-        .unwrap();
+    node.call_anonymously().await.unwrap();
     assert_eq!(stalled.next().await, Some(0));
 }
 
 /// They come from the same address as the client, so that no share of the places is kept for it.
 #[tokio::test]
 async fn many_unfinished_handshakes_keep_nobody_out() {
-    let authority = authority();
     let limits = ServerLimits {
         handshakes_max: 64,
         ..ServerLimits::default()
     };
-    let address = serve(&authority, ClientAuth::Optional, limits, false).await;
+    let node = Node::open_to_all(limits).await;
     let mut unfinished = Vec::new();
     for _ in 0..3 * limits.handshakes_max - 8 {
-        let mut socket = TcpStream::connect(&address).await.unwrap();
+        let mut socket = TcpStream::connect(&node.address).await.unwrap();
         socket.write_all(&[22]).await.unwrap();
         unfinished.push(socket);
     }
     // It gives up after two seconds.
-    let client = TlsClient::anonymous(authority.cert_pem().as_bytes(), &Env::system()).unwrap();
-    call(&client, &address, &node_server_name(NodeId(1)))
-        .await
-        .unwrap();
+    node.call_anonymously().await.unwrap();
 }
 
 #[tokio::test]
 async fn connections_above_the_limit_are_closed_at_once() {
-    let authority = authority();
     let limits = ServerLimits {
         connections_max: 1,
         ..ServerLimits::default()
     };
-    let address = serve(&authority, ClientAuth::Optional, limits, false).await;
-    let client = TlsClient::anonymous(authority.cert_pem().as_bytes(), &Env::system()).unwrap();
+    let node = Node::open_to_all(limits).await;
+    let client = node.anonymous_client();
     let name = node_server_name(NodeId(1));
     let options = ChannelOptions::default();
-    let first = client.connect(&address, &name, options).await.unwrap();
-    assert!(rejected(call(&client, &address, &name).await));
+    let first = client.connect(&node.address, &name, options).await.unwrap();
+    assert!(rejected(node.call_by(&client).await));
     drop(first);
     // The slot is free once the server has noticed that the connection was closed.
     for _ in 0..100 {
-        if call(&client, &address, &name).await.is_ok() {
+        if node.call_by(&client).await.is_ok() {
             return;
         }
         Env::system().sleep(Duration::from_millis(20)).await;

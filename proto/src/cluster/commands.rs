@@ -198,6 +198,9 @@ pub enum SystemCommand {
         #[n(1)]
         at_ms: i64,
     },
+    /// Raises the cluster version to that of this entry. Proposed only at a version that nodes no longer serve.
+    #[n(21)]
+    Migrate,
 }
 
 /// A change for which a cluster can require a second operator.

@@ -1,7 +1,8 @@
 //! Schemes of IDs that programs define: number plates, ration cards, members' numbers.
 
-use std::{fmt, str::FromStr};
+use std::str::FromStr;
 
+use derive_more::Display;
 use minicbor::{
     Decode, Decoder, Encode, Encoder, decode,
     encode::{self, Write},
@@ -12,7 +13,7 @@ use zeroize::Zeroizing;
 use super::IdScheme;
 use crate::{
     card,
-    encoding::added_list,
+    encoding::added,
     limits::{DEFINED_ID_CHARACTERS_MAX, SHAPES_MAX},
     national_id::{self, IdFault, Reading},
     sale::Claims,
@@ -29,12 +30,13 @@ pub struct DefinedScheme {
     #[n(1)]
     pub shapes: Vec<Shape>,
     /// An ID must pass all.
-    #[cbor(n(2), with = "added_list", has_nil)]
+    #[cbor(n(2), with = "added", has_nil)]
     pub checks: Vec<CheckDigit>,
 }
 
 /// A pattern such as `A{2,3}9{4}`: `9` is a digit, `A` a letter and `X` either. Without a count, each stands for one character.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Display)]
+#[display("{text}")]
 pub struct Shape {
     text: String,
     runs: Vec<Run>,
@@ -225,12 +227,6 @@ impl FromStr for Shape {
             return Err(SchemeError::Length);
         }
         Ok(shape)
-    }
-}
-
-impl fmt::Display for Shape {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(&self.text)
     }
 }
 

@@ -1,7 +1,8 @@
 //! Identifiers of 16 bytes: citizens, sites and requests.
 
-use std::{fmt, str::FromStr};
+use std::str::FromStr;
 
+use derive_more::{Constructor, Debug, Display};
 use minicbor::{Decode, Encode};
 use sha2::{Digest as _, Sha256};
 use thiserror::Error;
@@ -11,7 +12,9 @@ use super::{PepperEpoch, RingPosition, SiteCode};
 
 /// Identifies a citizen: the first 16 bytes of a keyed hash of the national ID. Without the gateways' secret, the ID
 /// cannot be recovered from it. Only the first two bytes are printed, so that logs do not identify a person.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, Display)]
+#[debug("{self}")]
+#[display("{:02x}{:02x}…", hash[0], hash[1])]
 pub struct CitizenKey {
     #[cbor(n(0), with = "minicbor::bytes")]
     hash: [u8; 16],
@@ -20,14 +23,20 @@ pub struct CitizenKey {
 }
 
 /// Identifies a site: the first 16 bytes of the SHA-256 hash of "site" followed by the site's code.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, Constructor, Display,
+)]
 #[cbor(transparent)]
+#[display("{:032x}", u128::from_be_bytes(*_0))]
+#[debug("{self}")]
 pub struct SiteKey(#[cbor(n(0), with = "minicbor::bytes")] [u8; 16]);
 
 /// Identifies a request that changes something, such as a sale or a void: a UUID that the client generates and reuses
 /// for every retry. Never nil.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Encode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Display)]
 #[cbor(transparent)]
+#[display("{}", Uuid::from_bytes(*_0))]
+#[debug("{self}")]
 pub struct RequestId(#[cbor(n(0), with = "minicbor::bytes")] [u8; 16]);
 
 impl CitizenKey {
@@ -73,12 +82,6 @@ impl CitizenKey {
 }
 
 impl SiteKey {
-    /// The key with these 16 bytes, as returned by [`get`](Self::get).
-    #[must_use]
-    pub const fn new(bytes: [u8; 16]) -> Self {
-        Self(bytes)
-    }
-
     /// The key of the site with this code.
     #[must_use]
     pub fn of(code: &SiteCode) -> Self {
@@ -166,42 +169,6 @@ impl TryFrom<&[u8]> for RequestId {
 impl<'b, C> Decode<'b, C> for RequestId {
     fn decode(d: &mut minicbor::Decoder<'b>, _: &mut C) -> Result<Self, minicbor::decode::Error> {
         Self::try_from(d.bytes()?).map_err(minicbor::decode::Error::message)
-    }
-}
-
-impl fmt::Debug for CitizenKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:02x}{:02x}…", self.hash[0], self.hash[1])
-    }
-}
-
-impl fmt::Display for CitizenKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Debug::fmt(self, f)
-    }
-}
-
-impl fmt::Display for SiteKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:032x}", u128::from_be_bytes(self.0))
-    }
-}
-
-impl fmt::Debug for SiteKey {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
-    }
-}
-
-impl fmt::Display for RequestId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        Uuid::from_bytes(self.0).hyphenated().fmt(f)
-    }
-}
-
-impl fmt::Debug for RequestId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        fmt::Display::fmt(self, f)
     }
 }
 

@@ -1,34 +1,21 @@
 //! Identifiers that are numbers.
 
-use std::fmt;
-
+use derive_more::{Constructor, Display};
 use minicbor::{Decode, Encode};
 use thiserror::Error;
 
 macro_rules! number_id {
     ($(#[$doc:meta])* $name:ident($inner:ty)) => {
         $(#[$doc])*
-        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode)]
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Decode, Constructor, Display)]
         #[cbor(transparent)]
         pub struct $name(#[n(0)] pub $inner);
 
         impl $name {
-            /// The identifier with this number.
-            #[must_use]
-            pub const fn new(number: $inner) -> Self {
-                Self(number)
-            }
-
             /// The number.
             #[must_use]
             pub const fn get(self) -> $inner {
                 self.0
-            }
-        }
-
-        impl fmt::Display for $name {
-            fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-                self.0.fmt(f)
             }
         }
     };
@@ -145,8 +132,9 @@ impl Default for Epoch {
 }
 
 /// A type of site, 1 to 99: 1 pharmacy, 2 post office, 3 mart. Written with two digits, such as "01".
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Encode, Display)]
 #[cbor(transparent)]
+#[display("{_0:02}")]
 pub struct SiteType(#[n(0)] u8);
 
 impl SiteType {
@@ -191,12 +179,6 @@ impl TryFrom<u32> for SiteType {
 impl<'b, C> Decode<'b, C> for SiteType {
     fn decode(d: &mut minicbor::Decoder<'b>, _: &mut C) -> Result<Self, minicbor::decode::Error> {
         Self::try_from(d.u32()?).map_err(minicbor::decode::Error::message)
-    }
-}
-
-impl fmt::Display for SiteType {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:02}", self.0)
     }
 }
 

@@ -30,7 +30,7 @@ impl OperationKind {
                 shard: ShardId(transfer.shard),
                 to: NodeId(transfer.to_node),
             },
-            Kind::Balance(admin::Balance {}) => Self::Balance,
+            Kind::Balance(admin::Balance {}) => Self::Rebalance,
             Kind::SplitShard(split) => Self::SplitShard(ShardSplit {
                 shard: ShardId(split.shard),
                 at: RingPosition(split.at),
@@ -57,7 +57,7 @@ impl From<OperationKind> for admin::OperationKind {
                     to_node: to.get(),
                 })
             }
-            OperationKind::Balance => Kind::Balance(admin::Balance {}),
+            OperationKind::Rebalance => Kind::Balance(admin::Balance {}),
             OperationKind::SplitShard(split) => Kind::SplitShard(split.into()),
             OperationKind::SplitUntil { shards } => Kind::SplitUntil(shards),
             OperationKind::MergeShard { shard } => Kind::MergeShard(shard.get()),
@@ -138,7 +138,7 @@ mod tests {
                 to: NodeId(4),
             }),
             OperationKind::TransferLeader { shard, to: node },
-            OperationKind::Balance,
+            OperationKind::Rebalance,
         ];
         for kind in kinds {
             let message = admin::OperationKind::from(kind);

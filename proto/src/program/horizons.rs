@@ -5,7 +5,6 @@ use crate::limits::{DAY_MS, PEPPER_AFTER_WINDOW_MS, PERIOD_DAYS_MAX, RETENTION_M
 
 /// How long things are kept under a program. All are ages in milliseconds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Horizons {
     /// A sale can be in one window with a sale that is made now.
     pub window_ms: i64,

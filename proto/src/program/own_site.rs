@@ -1,5 +1,6 @@
 //! The clause of a rule that ties holders to the site in their row of the register.
 
+use derive_more::Constructor;
 use minicbor::{Decode, Encode};
 
 use super::{OwnSiteError, Program, ProgramDraft, Rule, RuleState, checks::has_no_repeats};
@@ -10,8 +11,7 @@ use crate::{
 
 /// Holders must buy at the site that their row of the register names. A holder without a site may buy anywhere, so a gap in the
 /// register denies nobody. From cluster version 8 on.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, Constructor)]
 pub struct OwnSite {
     /// The classes to which it applies; empty: all.
     #[n(0)]
@@ -25,20 +25,6 @@ pub struct OwnSite {
 }
 
 impl OwnSite {
-    /// The clause with these fields.
-    #[must_use]
-    pub const fn new(
-        classes: Vec<ClassId>,
-        except_site_types: Vec<SiteType>,
-        except_grounds: Vec<GroundId>,
-    ) -> Self {
-        Self {
-            classes,
-            except_site_types,
-            except_grounds,
-        }
-    }
-
     /// Whether it applies to holders of this class.
     #[must_use]
     pub fn is_for(&self, class: ClassId) -> bool {

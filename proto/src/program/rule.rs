@@ -5,7 +5,7 @@ use minicbor::{Decode, Encode};
 
 use super::{Limit, OwnSite};
 use crate::{
-    encoding::added_list,
+    encoding::added,
     ids::{GroundId, RuleId, SiteType},
 };
 
@@ -53,7 +53,7 @@ pub struct Rule {
     pub closed: bool,
     /// Limits that must all hold. If there are any, `limit` is 0, `window` is the week, and neither means anything; decide by
     /// [`Rule::limits`].
-    #[cbor(n(13), with = "added_list", has_nil)]
+    #[cbor(n(13), with = "added", has_nil)]
     pub allow: Vec<Limit>,
     /// `None`: holders may buy at any site that may sell.
     #[n(14)]

@@ -1,12 +1,12 @@
 //! The rules of a program's time zone. Governments change them, so two builds may know different ones.
 
-use std::fmt;
-
 use jiff::tz::{TimeZone, TimeZoneDatabase};
 use minicbor::{Decode, Encode};
 
 /// The offsets of one time zone from UTC, past and future.
-#[derive(Clone, PartialEq, Eq, Encode, Decode)]
+#[derive(Clone, PartialEq, Eq, Encode, Decode, derive_more::Debug)]
+// Omits the offsets.
+#[debug("ZoneRules({release})")]
 pub struct ZoneRules {
     /// The release of the IANA database that they are from, such as `2026e`. Later releases sort later.
     #[n(0)]
@@ -30,13 +30,6 @@ impl ZoneRules {
     /// Whether they should replace the stored ones: there are none, or these are different and from a later release.
     pub(super) fn supersede(&self, stored: Option<&Self>) -> bool {
         stored.is_none_or(|stored| self.release > stored.release && self.tzif != stored.tzif)
-    }
-}
-
-/// Omits the offsets.
-impl fmt::Debug for ZoneRules {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "ZoneRules({})", self.release)
     }
 }
 

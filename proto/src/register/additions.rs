@@ -1,16 +1,13 @@
 //! The own site and the next permit of a row, as the operators' API has them.
 
-use super::{Entitlement, NextPermit, statement::Statement};
+use super::{Entitlement, NextPermit, update::RowUpdate};
 use crate::{
-    admin::{
-        self, FileRow, HolderRow, ImportHolderRowsRequest, ImportRowsRequest, RowAdditions,
-        RowValues,
-    },
+    admin::{self, RowAdditions, RowValues},
     ids::SiteCode,
     program::{Program, contract::FieldError},
 };
 
-impl Statement {
+impl RowUpdate {
     /// Reads and checks the values of a row of this program, with its additions. The caller checks that the sites exist.
     ///
     /// # Errors
@@ -111,33 +108,6 @@ impl From<&NextPermit> for admin::NextPermit {
             members: next.members.into(),
             own_site: next.site.map(|it| it.to_string()).unwrap_or_default(),
             feed_reference: next.reference.map(|it| it.to_string()).unwrap_or_default(),
-        }
-    }
-}
-
-/// Without additions.
-impl From<FileRow> for HolderRow {
-    fn from(row: FileRow) -> Self {
-        Self {
-            line: row.line,
-            citizen: row.citizen,
-            values: row.values,
-            additions: None,
-        }
-    }
-}
-
-/// Without additions.
-impl From<ImportRowsRequest> for ImportHolderRowsRequest {
-    fn from(request: ImportRowsRequest) -> Self {
-        Self {
-            program: request.program,
-            number: request.number,
-            dated: request.dated,
-            batch_digests: request.batch_digests,
-            batch: request.batch,
-            rows: request.rows.into_iter().map(Into::into).collect(),
-            ends_unlisted: request.ends_unlisted,
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use sha2::{Digest as _, Sha256};
 
-use crate::admin::{FileRow, HolderRow, RowAdditions, RowValues};
+use crate::admin::{FileRow, RowAdditions, RowValues};
 
 /// Computes the digest of one batch of rows, as `BeginImportRequest` in `admin.proto` defines it.
 #[derive(Clone, Debug, Default)]
@@ -16,20 +16,8 @@ impl BatchDigest {
         for row in rows {
             let id = row.citizen.as_ref();
             let id = id.map(|id| (id.scheme.as_str(), id.number.as_str()));
-            digest.add(row.line, id.unwrap_or_default(), row.values.as_ref());
-        }
-        digest.finish()
-    }
-
-    /// The digest of these rows. Without additions, it is that of [`Self::of`].
-    #[must_use]
-    pub fn of_holders(rows: &[HolderRow]) -> [u8; 32] {
-        let mut digest = Self::default();
-        for row in rows {
-            let id = row.citizen.as_ref();
-            let id = id.map(|id| (id.scheme.as_str(), id.number.as_str()));
             let (values, additions) = (row.values.as_ref(), row.additions.as_ref());
-            digest.add_with(row.line, id.unwrap_or_default(), values, additions);
+            digest.add(row.line, id.unwrap_or_default(), values, additions);
         }
         digest.finish()
     }
@@ -42,12 +30,7 @@ impl BatchDigest {
     }
 
     /// Adds the next row. `id` is the scheme and the number.
-    pub fn add(&mut self, line: u64, id: (&str, &str), values: Option<&RowValues>) {
-        self.add_with(line, id, values, None);
-    }
-
-    /// Adds the next row, with its additions.
-    pub fn add_with(
+    pub fn add(
         &mut self,
         line: u64,
         id: (&str, &str),
@@ -123,14 +106,11 @@ mod tests {
                 until: Some(String::new()),
                 ..RowValues::default()
             }),
+            additions: None,
         };
         let bytes = b"\0\0\0\0\0\0\0\x02BOOK\xff17\xffvan\xff12\xff\xfe\xff\xff\xfe\xff\xfe\xff";
-        let mut rows = [HolderRow::from(row.clone())];
-        assert_eq!(BatchDigest::of(&[row])[..], Sha256::digest(bytes)[..]);
-        assert_eq!(
-            BatchDigest::of_holders(&rows)[..],
-            Sha256::digest(bytes)[..]
-        );
+        let mut rows = [row];
+        assert_eq!(BatchDigest::of(&rows)[..], Sha256::digest(bytes)[..]);
 
         rows[0].additions = Some(RowAdditions {
             own_site: Some("S1".to_owned()),
@@ -143,9 +123,6 @@ mod tests {
         });
         let more = b"\xfdS1\xff2026-06-01\xffcar\xff\xff3\xff\xff\xff";
         let bytes = [&bytes[..bytes.len() - 1], more].concat();
-        assert_eq!(
-            BatchDigest::of_holders(&rows)[..],
-            Sha256::digest(bytes)[..]
-        );
+        assert_eq!(BatchDigest::of(&rows)[..], Sha256::digest(bytes)[..]);
     }
 }

@@ -5,7 +5,7 @@
 
 use minicbor::{Decode, Encode};
 
-use super::statement::{RowEffect, SchemeTag, Statement};
+use super::update::{RowEffect, RowUpdate, SchemeTag};
 use crate::{
     encoding::field,
     ids::{CitizenKey, ClusterVersion, HistoryId, ProgramId, RingPosition},
@@ -54,7 +54,7 @@ pub struct Row {
     pub line: u64,
     /// Its values.
     #[n(2)]
-    pub statement: Statement,
+    pub statement: RowUpdate,
 }
 
 /// The result of [`ImportRows`].

@@ -18,7 +18,6 @@ const _: () = assert!(size_of::<Entitlement>() <= 232);
 
 /// A permit that begins later than the one in the fields of an [`Entitlement`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
 pub struct NextPermit {
     /// Its first local day.
     #[cbor(n(0), with = "crate::program::date")]

@@ -4,9 +4,9 @@
 
 use minicbor::{Decode, Encode};
 
-use super::{import::Stamp, statement::SchemeTag};
+use super::{import::Stamp, update::SchemeTag};
 use crate::{
-    encoding::added_list,
+    encoding::added,
     ids::{ClassId, ProgramId, RequestId, RingPosition, SiteCode},
     limits::UNDO_SLIPS_LISTED_MAX,
 };
@@ -62,7 +62,7 @@ pub struct Scanned {
     #[n(5)]
     pub copied: u64,
     /// Only in the count of an undo: the first slips that were flagged since the import changed their holders.
-    #[cbor(n(6), with = "added_list", has_nil)]
+    #[cbor(n(6), with = "added", has_nil)]
     pub slips: Vec<FlaggedSlip>,
 }
 

@@ -1,10 +1,10 @@
 //! What makes a sale appear in reports: by how much it exceeds the ration, now that settlements and voids are known.
 
+use derive_more::Constructor;
 use minicbor::{Decode, Encode};
 
 /// By how much a sale exceeds the ration.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, Constructor)]
 pub struct Excess {
     /// The largest excess over any limit, in steps of the first line, rounded up.
     #[n(0)]
@@ -16,7 +16,6 @@ pub struct Excess {
 
 /// The excess of a sale that is reported.
 #[derive(Clone, Debug, PartialEq, Eq, Encode, Decode)]
-#[non_exhaustive]
 pub struct Flags {
     /// As it is now.
     #[n(0)]
@@ -30,14 +29,6 @@ pub struct Flags {
     /// Tells a slip from those of other holders with the same request id and time. From cluster version 7 on.
     #[n(3)]
     pub tag: Option<u32>,
-}
-
-impl Excess {
-    /// See the fields.
-    #[must_use]
-    pub const fn new(over_by: u32, lines: Vec<u32>) -> Self {
-        Self { over_by, lines }
-    }
 }
 
 impl From<Excess> for Flags {

@@ -9,20 +9,10 @@ use crate::{
 };
 
 fn info(shard: u32, range: Option<RingRange>) -> ShardInfo {
+    let replicas = (1..=3).map(|n| (ReplicaId(n), NodeId(10 * n))).collect();
     ShardInfo {
-        shard: ShardId(shard),
-        range,
-        epoch: Epoch(u64::from(shard > 0)),
-        replicas: (1..=3).map(|n| (ReplicaId(n), NodeId(10 * n))).collect(),
-        next_replica_id: ReplicaId(4),
         forming: Some(ReplicaId(2)),
-        refilling: Vec::new(),
-        joining: None,
-        splitting: None,
-        chosen_leader: None,
-        pinned_leader: None,
-        leaving: None,
-        repair: None,
+        ..ShardInfo::new(ShardId(shard), range, Epoch(u64::from(shard > 0)), replicas)
     }
 }
 

@@ -1,270 +1,378 @@
-//! Runs every check on a whole history, on several threads. A task is the log order of one shard, or a group of citizens.
+//! Runs every check on a history: first those of each holder, then those of each shard's log, and last those of the facts.
 
-use std::{
-    collections::{BTreeMap, HashMap, HashSet},
-    sync::{
-        Mutex, PoisonError,
-        atomic::{AtomicUsize, Ordering},
-    },
-    thread,
-};
+use std::collections::{BTreeMap, BTreeSet};
 
-use quorate_proto::sale::Window;
+use rayon::prelude::*;
 
 use crate::{
-    calendar::Calendar,
-    case::{Case, Run},
-    checks::{
-        answers,
-        counts::{self, Counts},
-        facts,
-        order::{self, InDoubt, Placed},
-        replay, violation,
+    facts::{self, Sold},
+    history::{
+        Call, Decision, Enrolled, Fact, History, Line, Outcome, Record, Reply, program::Program,
     },
-    facts::Fact,
-    history::{History, Record, Reply},
-    limits, model,
+    limits,
+    model::ration::{Run, Terms},
+    operation::{self, Operation},
+    order::{self, InDoubt, Numbered, Placed},
     report::{Check, Report, Violation},
+    search::{self, Failure, Mismatch},
+    skipped,
     skips::{Excuse, Skips},
 };
 
-/// Checks a finished run.
-#[must_use]
-pub fn check(history: &History) -> Report {
-    check_on(history, limits::THREADS_DEFAULT)
+/// What the checks of all holders share.
+struct Judge<'h> {
+    terms: Terms<'h>,
+    /// The ledger's time in Unix milliseconds, by the start of each call that shows it.
+    times: BTreeMap<u64, i64>,
+    enrolled: BTreeMap<u64, &'h Enrolled>,
+    known_before: BTreeSet<u64>,
+    is_pepper_replaced: bool,
 }
 
-/// Checks a finished run on this many threads. The report does not depend on their number.
+/// What the checks of one holder have found.
+#[derive(Default)]
+struct Findings<'h> {
+    violations: Vec<Violation>,
+    skipped: Skips,
+    sold: Vec<Sold<'h>>,
+    /// See [`InDoubt`].
+    in_doubt: Option<(u64, u64)>,
+    operations: usize,
+    denials: usize,
+    /// The names of the grants and the changes of the register that were accepted.
+    changes: Vec<&'static str>,
+}
+
+/// Checks a finished run. The report counts sales as the last lists have them, and does not depend on the number of threads.
 #[must_use]
-pub fn check_on(history: &History, threads: usize) -> Report {
-    let calendar = match Calendar::new(&history.rules) {
-        Ok(calendar) => calendar,
-        Err(error) => return invalid_rules(history, &error.to_string()),
+pub fn check(history: &History) -> Report {
+    let mut report = Report {
+        calls: history.records.len(),
+        ..Report::default()
     };
-    let records = &history.records[..];
-    let (records, (shards, mut in_doubt), windows) = match threads {
-        ..=1 => (by_citizen(records), by_shard(records), windows(records)),
-        _ => thread::scope(|scope| {
-            let shards = scope.spawn(|| (by_shard(records), windows(records)));
-            let citizens = by_citizen(records);
-            match shards.join() {
-                Ok((shards, windows)) => (citizens, shards, windows),
-                Err(panic) => std::panic::resume_unwind(panic),
-            }
-        }),
+    let found = match Run::new(history) {
+        Ok(run) => check_all(history, &run, &mut report),
+        Err(why) => vec![Violation {
+            lines: vec![1],
+            ..Violation::new(Check::FittingReply, None, [], why)
+        }],
     };
-    let shards: Vec<Mutex<Vec<Placed<'_>>>> = shards.into_values().map(Mutex::new).collect();
-    let run = Run {
-        calendar,
-        windows: &windows,
-    };
-    let citizens = Citizens {
-        groups: groups(&records),
-        born: born(&history.facts),
-        moved: moved(&history.facts, &records),
-        known_before: known_before(&history.facts),
-    };
-    for citizen in citizens.moved.union(&citizens.known_before) {
-        in_doubt.note(*citizen, 0);
-    }
-    let tasks = AtomicUsize::new(0);
-    let sum = Mutex::new((Vec::new(), Counts::default()));
-    thread::scope(|scope| {
-        for _ in 0..threads.max(1) {
-            scope.spawn(|| {
-                let (mut found, mut counts) = (Vec::new(), Counts::default());
-                let mut run = run.clone();
-                loop {
-                    let task = tasks.fetch_add(1, Ordering::Relaxed);
-                    if let Some(shard) = shards.get(task) {
-                        let mut placed = shard.lock().unwrap_or_else(PoisonError::into_inner);
-                        found.append(&mut order::check(&mut placed, &in_doubt));
-                    } else if let Some(group) = citizens.groups.get(task - shards.len()) {
-                        citizens.check(group, &mut run, &mut found, &mut counts);
-                    } else {
-                        break;
-                    }
-                }
-                let mut sum = sum.lock().unwrap_or_else(PoisonError::into_inner);
-                sum.0.append(&mut found);
-                sum.1.merge(&counts);
-            });
-        }
-    });
-    let (mut found, counts) = sum.into_inner().unwrap_or_else(PoisonError::into_inner);
-    found.append(&mut facts::check(history, &counts));
-    let mut report = counts.report(history.records.len());
-    report.shards = shards.len();
-    report.known_before = citizens.known_before.len();
-    for (excuse, skipped) in [
-        (Excuse::KNOWN_BEFORE, citizens.known_before.len()),
-        (Excuse::TWO_LOGS, citizens.moved.len()),
-        (
-            Excuse::UNCERTAIN_TIMES,
-            in_doubt.count_unseen(&history.records),
-        ),
-    ] {
-        report
-            .skipped
-            .count(excuse, skipped as u64, report.citizens as u64);
-    }
-    count_believed_denials(&history.records, &mut report.skipped);
     report.found(found);
     report
 }
 
-fn count_believed_denials(records: &[Record], skips: &mut Skips) {
-    let (mut believed, mut verdicts) = (0, 0);
-    for record in records {
-        if let Reply::Verdict(verdict) = &record.reply {
-            verdicts += 1;
-            believed += u64::from(verdict.denied.is_some_and(|it| !model::predicts(it)));
-        }
-    }
-    skips.count(Excuse::UNMODELLED_DENIAL, believed, verdicts);
-}
-
-fn invalid_rules(history: &History, why: &str) -> Report {
-    let mut report = Counts::default().report(history.records.len());
-    let mut violation = violation(Check::Window, None, [], why);
-    violation.lines = vec![1];
-    report.found(vec![violation]);
-    report
-}
-
-/// A record with its index in the history.
-type Numbered<'h> = (usize, &'h Record);
-
-/// All records, grouped by citizen, otherwise in the order of the history.
-fn by_citizen(records: &[Record]) -> Vec<Numbered<'_>> {
-    let mut keys: Vec<(u64, u32)> = records
-        .iter()
-        .zip(0..)
-        .map(|(record, at)| (record.citizen, at))
-        .collect();
-    keys.sort_unstable();
-    let numbered = keys.into_iter().map(|(_, at)| at as usize);
-    numbered.map(|at| (at, &records[at])).collect()
-}
-
-/// Records with a position by shard, and the citizens with an unknown or repeated answer, or with answers of two shards.
-fn by_shard(records: &[Record]) -> (BTreeMap<u32, Vec<Placed<'_>>>, InDoubt) {
+fn check_all(history: &History, run: &Run, report: &mut Report) -> Vec<Violation> {
+    let (mut found, mut records) = (Vec::new(), Vec::new());
     let mut shards: BTreeMap<u32, Vec<Placed<'_>>> = BTreeMap::new();
-    let mut in_doubt = InDoubt::default();
-    for (number, record) in records.iter().enumerate() {
+    for (number, record) in history.records.iter().enumerate() {
+        if let Some(why) = misfit(record, &history.program) {
+            found.push(Violation::new(
+                Check::FittingReply,
+                Some(record.holder),
+                [number],
+                why,
+            ));
+            continue;
+        }
+        records.push((number, record));
         if let Some(placed) = Placed::new(number, record) {
             shards.entry(placed.shard()).or_default().push(placed);
         }
-        if matches!(record.reply, Reply::Unknown { .. }) || record.reply.repeated() {
-            in_doubt.note(record.citizen, record.start_us);
+        report.unknown += u64::from(record.reply.is_unknown());
+        report.not_done += u64::from(matches!(record.reply, Reply::NotDone { .. }));
+    }
+    let judge = Judge::new(history, run, &records);
+    records.sort_by_cached_key(|(_, record)| record.holder);
+    let holders: Vec<_> = records
+        .chunk_by(|one, next| one.1.holder == next.1.holder)
+        .collect();
+    (report.citizens, report.shards, report.known_before) =
+        (holders.len(), shards.len(), judge.known_before.len());
+
+    let holders = holders.par_iter().with_min_len(limits::ITEMS_PER_TASK_MIN);
+    let findings: Vec<_> = holders.map(|records| judge.holder(records)).collect();
+    let (mut sold, mut in_doubt) = (Vec::new(), InDoubt::new());
+    for holder in findings {
+        found.extend(holder.violations);
+        sold.extend(holder.sold);
+        in_doubt.extend(holder.in_doubt);
+        report.skipped.add(&holder.skipped);
+        report.operations += holder.operations;
+        report.denials += holder.denials as u64;
+        for name in holder.changes {
+            *report.changes.entry(name).or_default() += 1;
         }
     }
-    // A split or a merge moves a citizen to a shard with a higher id, whose check does not see their earlier stamps.
-    let mut first_shards = HashMap::new();
-    for placed in shards.values().flatten() {
-        let record = placed.record();
-        if *first_shards.entry(record.citizen).or_insert(placed.shard()) != placed.shard() {
-            in_doubt.note(record.citizen, record.start_us);
-        }
-    }
-    (shards, in_doubt)
+    found.extend(
+        shards
+            .values_mut()
+            .flat_map(|placed| order::check(placed, &in_doubt)),
+    );
+    sold.iter()
+        .for_each(|sale| count(sale, &judge.terms, report));
+    found.extend(facts::check(history, &sold, report));
+    found
 }
 
-/// Every combination of window and limit in a verdict, with the time of one such verdict.
-fn windows(records: &[Record]) -> Vec<(i64, Option<Window>)> {
-    let mut windows = BTreeMap::new();
-    let mut last = None;
-    for record in records {
-        if let Reply::Verdict(verdict) = &record.reply {
-            let key = (verdict.window_ms, verdict.limit);
-            if last != Some(key) {
-                last = Some(key);
-                windows.entry(key).or_insert(verdict.decided_ms);
+impl<'h> Judge<'h> {
+    fn new(history: &'h History, run: &'h Run, records: &[Numbered<'h>]) -> Self {
+        let times = records.iter().filter_map(|(_, record)| {
+            let answer = record
+                .reply
+                .answer()
+                .filter(|answer| !answer.repeated && record.call.request().is_some())?;
+            Some((record.start_us, answer.decided_ms?))
+        });
+        let (mut enrolled, mut known_before) = (BTreeMap::new(), BTreeSet::new());
+        for fact in &history.facts {
+            if let Fact::Enrolled(enrolment) = fact {
+                enrolled.insert(enrolment.holder, enrolment);
+            } else if let Fact::KnownBefore { holder } = fact {
+                known_before.insert(*holder);
             }
         }
+        Self {
+            terms: Terms {
+                program: &history.program,
+                run,
+                holder: None,
+            },
+            times: times.collect(),
+            enrolled,
+            known_before,
+            is_pepper_replaced: history.facts.contains(&Fact::PepperReplaced {}),
+        }
     }
-    windows
+
+    /// Estimates the ledger's time at a time of the history, Unix milliseconds.
+    fn clock(&self, at_us: u64) -> i64 {
+        let nearest = self
+            .times
+            .range(..=at_us)
+            .next_back()
+            .or(self.times.first_key_value());
+        // Nothing is answered during an outage.
+        nearest.map_or(0, |(then_us, then_ms)| {
+            then_ms + (at_us.saturating_sub(*then_us) / 1000).cast_signed()
+        })
+    }
+
+    /// Checks all records of one holder.
+    fn holder(&self, records: &[Numbered<'h>]) -> Findings<'h> {
+        let (holder, mut findings) = (records[0].1.holder, Findings::default());
+        let Findings {
+            violations: found,
+            skipped,
+            ..
+        } = &mut findings;
+        let mut operations = operation::operations(records, |at_us| self.clock(at_us), found);
+        let logs = logs(records);
+        let is_known = skipped.note(Excuse::KNOWN_BEFORE, self.known_before.contains(&holder));
+        // Only real time orders the two logs of a holder whom a new pepper has moved.
+        let has_moved = skipped.note(Excuse::TWO_LOGS, logs.len() > 1 && self.is_pepper_replaced);
+        if has_moved {
+            // A void has the time of its shard, and the clock of the second shard may be behind.
+            operations
+                .iter_mut()
+                .filter(|operation| !operation.is_sale())
+                .for_each(|operation| operation.stamp = None);
+        }
+        if !is_known {
+            let terms = &Terms {
+                holder: self.enrolled.get(&holder).copied(),
+                ..self.terms
+            };
+            skipped::count(&operations, terms, skipped);
+            let mut is_linearizable = false;
+            if !has_moved {
+                order::one_shard(holder, records, found);
+                match replay(terms, &operations, |operations| {
+                    in_log_order(terms, operations)
+                }) {
+                    Ok(fits_real_time) => is_linearizable = fits_real_time,
+                    Err(violation) => found.push(violation),
+                }
+            }
+            if !is_linearizable {
+                found.extend(
+                    replay(terms, &operations, |operations| {
+                        in_real_time(terms, operations, &logs)
+                    })
+                    .err(),
+                );
+            }
+        }
+        let since_us = if is_known || has_moved {
+            Some(0)
+        } else {
+            order::in_doubt_since_us(records)
+        };
+        skipped.note(
+            Excuse::UNCERTAIN_TIMES,
+            since_us.is_some_and(|since_us| !order::is_decided_before(records, since_us)),
+        );
+        findings.sold = facts::last_list(records, found);
+        findings.in_doubt = Some(holder).zip(since_us);
+        findings.operations = operations.len();
+        for operation in &operations {
+            let (call, outcome) = (&operation.record.1.call, operation.outcome());
+            let is_accepted = matches!(outcome, Some(Outcome::Done | Outcome::Granted));
+            findings.denials +=
+                usize::from(operation.is_sale() && outcome.is_some() && !is_accepted);
+            findings
+                .changes
+                .extend((is_accepted && changes_entitlement(call)).then(|| <&str>::from(call)));
+        }
+        findings
+    }
+}
+
+/// The shards that have answered, by their first answer.
+fn logs(records: &[Numbered<'_>]) -> Vec<u32> {
+    let mut answers: Vec<_> = records
+        .iter()
+        .filter_map(|(_, record)| Some((record.end_us, record.reply.position()?.shard)))
+        .collect();
+    answers.sort_unstable();
+    let mut seen = BTreeSet::new();
+    answers
         .into_iter()
-        .map(|((window, _), at_ms)| (at_ms, window))
+        .map(|(_, shard)| shard)
+        .filter(|shard| seen.insert(*shard))
         .collect()
 }
 
-fn born(facts: &[Fact]) -> HashMap<u64, u16> {
-    let born = facts.iter().filter_map(|fact| match fact {
-        Fact::Born { citizen, year } => Some((*citizen, *year)),
-        _ => None,
-    });
-    born.collect()
+/// Runs a search, and if that fails, once more with the sales that may have been decided under another rule. Those come second
+/// because further unknown operations multiply the orders to try.
+fn replay<T>(
+    terms: &Terms<'_>,
+    operations: &[Operation<'_>],
+    search: impl Fn(&[Operation<'_>]) -> Result<T, Violation>,
+) -> Result<T, Violation> {
+    search(operations).or_else(|first| {
+        let more = operation::with_other_rules(operations, &terms.program.rules);
+        more.and_then(|more| search(&more).ok()).ok_or(first)
+    })
 }
 
-fn known_before(facts: &[Fact]) -> HashSet<u64> {
-    let known = facts.iter().filter_map(|fact| match fact {
-        Fact::KnownBefore { citizen } => Some(*citizen),
-        _ => None,
-    });
-    known.collect()
+/// Searches along the log. Returns whether the order also fits real time, which makes a second search needless.
+fn in_log_order(terms: &Terms<'_>, operations: &[Operation<'_>]) -> Result<bool, Violation> {
+    let order = search::search(terms, operations, &search::along_the_log(operations), &[]);
+    let order = order.map_err(|failure| explain(Check::LogOrder, failure, terms, operations))?;
+    Ok(search::fits_real_time(operations, &order))
 }
 
-/// The citizens whom a new pepper may have moved to another shard.
-fn moved(facts: &[Fact], records: &[Numbered<'_>]) -> HashSet<u64> {
-    if !facts.contains(&Fact::PepperReplaced {}) {
-        return HashSet::new();
+/// Searches for any order that real time allows.
+fn in_real_time(
+    terms: &Terms<'_>,
+    operations: &[Operation<'_>],
+    logs: &[u32],
+) -> Result<(), Violation> {
+    let spans = search::along_real_time(operations);
+    let search = |logs: &[u32]| search::search(terms, operations, &spans, logs).map(drop);
+    // After an outage, too many calls overlap to try every order, so that of the logs comes first. A new pepper may have moved the
+    // holder, and the last answer of the old log may have come late.
+    let reversed: Vec<u32> = logs.iter().rev().copied().collect();
+    if search(logs).is_ok() || (logs.len() > 1 && search(&reversed).is_ok()) {
+        return Ok(());
     }
-    let citizens = records.chunk_by(|one, other| one.1.citizen == other.1.citizen);
-    let moved = citizens.filter(|records| {
-        let positions = records.iter().filter_map(|(_, it)| it.reply.position());
-        positions.map(|at| at.shard).collect::<HashSet<_>>().len() > 1
-    });
-    moved.map(|records| records[0].1.citizen).collect()
+    search(&[]).map_err(|failure| explain(Check::Linearizable, failure, terms, operations))
 }
 
-/// The records of [`limits::CITIZENS_PER_TASK`] citizens each.
-fn groups<'a, 'h>(records: &'a [Numbered<'h>]) -> Vec<&'a [Numbered<'h>]> {
-    let mut groups = Vec::new();
-    let (mut start, mut citizens) = (0, 0);
-    for (at, pair) in records.windows(2).enumerate() {
-        citizens += usize::from(pair[0].1.citizen != pair[1].1.citizen);
-        if citizens == limits::CITIZENS_PER_TASK {
-            groups.push(&records[start..=at]);
-            (start, citizens) = (at + 1, 0);
+fn explain(
+    check: Check,
+    failure: Failure,
+    terms: &Terms<'_>,
+    operations: &[Operation<'_>],
+) -> Violation {
+    let holder = operations
+        .first()
+        .map(|operation| operation.record.1.holder);
+    let mut dead_end = match failure {
+        Failure::NotFound(dead_end) => dead_end,
+        Failure::Inconclusive(why) => {
+            let unknown = operations
+                .iter()
+                .filter(|operation| operation.answer.is_none());
+            return Violation::new(
+                Check::Conclusive,
+                holder,
+                unknown.map(|operation| operation.record.0).take(10),
+                why,
+            );
         }
-    }
-    if start < records.len() {
-        groups.push(&records[start..]);
-    }
-    groups
-}
-
-struct Citizens<'a, 'h> {
-    groups: Vec<&'a [Numbered<'h>]>,
-    born: HashMap<u64, u16>,
-    moved: HashSet<u64>,
-    known_before: HashSet<u64>,
-}
-
-impl Citizens<'_, '_> {
-    fn check(
-        &self,
-        group: &[Numbered<'_>],
-        run: &mut Run<'_>,
-        found: &mut Vec<Violation>,
-        counts: &mut Counts,
-    ) {
-        for records in group.chunk_by(|one, other| one.1.citizen == other.1.citizen) {
-            let citizen = records[0].1.citizen;
-            let born = self.born.get(&citizen).copied();
-            let case = Case::new(citizen, born, records);
-            counts.add(&case);
-            if self.known_before.contains(&citizen) {
-                continue;
-            }
-            found.append(&mut answers::check(&case, run));
-            let has_moved = self.moved.contains(&citizen);
-            if !has_moved {
-                order::one_shard(citizen, records, found);
-            }
-            found.append(&mut replay::check(&case, run, has_moved));
-            found.extend(counts::conserved(&case));
+    };
+    let operation = &operations[dead_end.operation];
+    let text = |decision: Option<&Decision>| serde_json::to_string(&decision).unwrap_or_default();
+    let what = match dead_end.why {
+        Mismatch::BeforeVoid => "has the time of a void that was decided before it".to_owned(),
+        Mismatch::TooEarly => {
+            "has a later time than an operation that can only come after it".to_owned()
         }
+        Mismatch::Answer => format!(
+            "was answered {}, but the model says {}",
+            text(operation.answer.map(|answer| &answer.decision)),
+            text(Some(&operation.execute(terms, &mut dead_end.account)))
+        ),
+    };
+    let (number, record) = operation.record;
+    let call = serde_json::to_string(&record.call).unwrap_or_default();
+    Violation::new(check, holder, [number], format!("{call} {what}"))
+}
+
+const fn changes_entitlement(call: &Call) -> bool {
+    call.changes_register() || matches!(call, Call::Grant { .. })
+}
+
+/// Why the model cannot execute a record.
+fn misfit(record: &Record, program: &Program) -> Option<&'static str> {
+    let are_valid = |lines: &[Line], lines_max| {
+        let is_first = |at: usize| lines[..at].iter().all(|earlier| earlier.0 != lines[at].0);
+        (1..=lines_max).contains(&lines.len())
+            && (0..lines.len()).all(|at| program.product(&lines[at].0).is_some() && is_first(at))
+    };
+    let is_valid = match (&record.call, record.call.order()) {
+        (Call::Grant { lines, .. }, _) => are_valid(lines, usize::MAX),
+        (_, Some(order)) => are_valid(&order.lines, if order.or_less { 1 } else { usize::MAX }),
+        (_, None) => true,
+    };
+    if !is_valid {
+        return Some(
+            "an order or a grant has one or more lines of different products of the program, and only one with `or_less`",
+        );
+    }
+    if record.end_us < record.start_us {
+        return Some("the call ended before it began");
+    }
+    let answer = record.reply.answer()?;
+    let needs_time =
+        !matches!(record.call, Call::Slip { .. } | Call::List) && !record.call.changes_register();
+    if answer.decided_ms.map_or(needs_time, |at_ms| {
+        jiff::Timestamp::from_millisecond(at_ms).is_err()
+    }) {
+        return Some("the answer has no valid `decided_ms`");
+    }
+    (answer.position.is_none() && !changes_entitlement(&record.call))
+        .then_some("the answer has no `position`")
+}
+
+fn count(sale: &Sold<'_>, terms: &Terms<'_>, report: &mut Report) {
+    let purchase = sale.purchase;
+    let steps = purchase
+        .lines
+        .iter()
+        .map(|it| it.1.0 / terms.step(&it.0).0.0);
+    let steps: u64 = steps.sum();
+    if purchase.paper {
+        report.slips += 1;
+        report.units_on_slips += steps;
+        report.slips_over_quota += u64::from(!purchase.over_by.is_zero());
+    } else {
+        report.grants += 1;
+        report.units_granted += steps;
+    }
+    if purchase.voided {
+        report.voids += 1;
+        report.units_voided += steps;
     }
 }

@@ -10,17 +10,14 @@ pub const DEAD_ENDS_MAX: usize = 1_000_000;
 /// Violations that are listed; all are counted. A broken run can have a million.
 pub const VIOLATIONS_MAX: usize = 100;
 
-/// Bytes that one thread reads at a time: enough to make synchronisation cheap, and a small part of a long history.
-pub const BLOCK_BYTES: usize = 4 << 20;
-
-/// Blocks that are parsed and not yet appended.
-pub const BLOCKS_READ_AHEAD: usize = 8;
+/// Lines that are parsed at a time: enough to keep all threads busy, and a small part of a long history.
+pub const BLOCK_LINES: usize = 8192;
 
 /// Longest line, bytes: ten times the list of a citizen with a thousand sales.
 pub const LINE_BYTES_MAX: usize = 1 << 20;
 
-/// Citizens that are checked as one unit of work.
-pub const CITIZENS_PER_TASK: usize = 1024;
+/// The fewest lines or holders that are worth a task of their own. A short history stays on its caller's thread.
+pub const ITEMS_PER_TASK_MIN: usize = 256;
 
 /// Sales to one person that one site may undo on one day.
 pub const VOIDS_PER_DAY_MAX: usize = 8;
@@ -43,9 +40,6 @@ pub const FLAGS_FOLLOWED_MAX: usize = 16;
 /// How far the estimated time of a correction, a hold or a block may be from the true one, milliseconds. It is longer than any run, and
 /// shorter than the day by which the workload dates its slips back.
 pub const CHANGE_TIME_ERROR_MS_MAX: i64 = 6 * 60 * 60 * 1000;
-
-/// Default number of threads.
-pub const THREADS_DEFAULT: usize = 2;
 
 /// By how much the estimated time of a sale with an unknown outcome can be wrong, milliseconds: the clocks of the nodes differ.
 pub(crate) const UNKNOWN_TIME_ERROR_MS: i64 = 30_000;

@@ -13,11 +13,9 @@ use std::{
 use clap::{Parser, ValueEnum};
 use comfy_table::{ContentArrangement, Table, presets};
 use quorate_check::{
-    Report,
-    extended::AnyHistory,
+    HistoryError, Report,
     generate::{self, Options},
-    history::HistoryError,
-    limits,
+    history::History,
 };
 use serde_json::json;
 
@@ -43,7 +41,7 @@ struct Args {
     output: Format,
 
     /// Number of threads
-    #[arg(long, value_name = "N", default_value_t = limits::THREADS_DEFAULT as u16, value_parser = clap::value_parser!(u16).range(1..=64))]
+    #[arg(long, value_name = "N", default_value_t = 2, value_parser = clap::value_parser!(u16).range(1..=64))]
     threads: u16,
 
     /// Write a valid history of about N calls to FILE instead
@@ -94,16 +92,17 @@ fn generate(path: &Path, calls: usize, seed: u64) -> Result<ExitCode, HistoryErr
 }
 
 fn check(args: &Args) -> Result<ExitCode, HistoryError> {
-    let threads = usize::from(args.threads);
+    let threads = rayon::ThreadPoolBuilder::new().num_threads(args.threads.into());
+    threads.build_global().map_err(io::Error::other)?;
     let (history, read) = timed(|| {
         if args.file.as_os_str() == "-" {
-            AnyHistory::read(io::stdin(), threads)
+            quorate_check::read(io::stdin())
         } else {
-            AnyHistory::read(File::open(&args.file)?, threads)
+            quorate_check::read(File::open(&args.file)?)
         }
     });
     let history = history?;
-    let (report, checked) = timed(|| history.check_on(threads));
+    let (report, checked) = timed(|| quorate_check::check(&history));
     match args.output {
         Format::Table => print_table(&report, &history, read, checked),
         Format::Json => {
@@ -124,11 +123,12 @@ fn check(args: &Args) -> Result<ExitCode, HistoryError> {
     })
 }
 
-fn print_table(report: &Report, history: &AnyHistory, read: Duration, checked: Duration) {
+fn print_table(report: &Report, history: &History, read: Duration, checked: Duration) {
     // A product with decimals is counted in its smallest quantity.
-    let units = match history {
-        AnyHistory::Plain(_) => "units",
-        AnyHistory::Extended(_) => "smallest steps",
+    let units = if history.program.single_limit {
+        "units"
+    } else {
+        "smallest steps"
     };
     let mut table = Table::new();
     table.load_style(presets::NOTHING);

@@ -1,14 +1,21 @@
 //! The result of a run's checks: counts and violations.
 
-use std::{collections::BTreeMap, fmt};
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    fmt,
+};
 
 use serde::Serialize;
+use strum::{IntoStaticStr, VariantArray};
 
-use crate::{Skips, limits};
+use crate::{history::Totals, limits, skips::Skips};
 
 /// A property that every history must have.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
+#[derive(
+    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, IntoStaticStr, VariantArray,
+)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
 pub enum Check {
     /// Each log position decides one command.
     PositionOnce,
@@ -18,22 +25,14 @@ pub enum Check {
     RealTime,
     /// A citizen is in one shard at a time.
     OneShard,
-    /// The kind of reply matches the call, and it does not end before it started.
+    /// The program is valid, each call names its products, and each reply has the fields of its call and does not end before it started.
     FittingReply,
     /// A request has one content and one answer, however often it is sent.
     OneAnswer,
     /// A request is decided once.
     DecidedOnce,
-    /// An acknowledged sale is in every later list.
-    NothingLost,
-    /// A listed sale was requested with this quantity and was not denied.
-    NothingFromNowhere,
-    /// A verdict has the window of the rule in force.
-    Window,
     /// The model gives every answer if it executes the operations in log order.
     LogOrder,
-    /// No window has more online sales than its rule allows.
-    OverQuota,
     /// The model gives every answer in some order that is consistent with real time.
     Linearizable,
     /// Every unknown outcome was resolved.
@@ -54,54 +53,12 @@ pub enum Check {
 
 impl Check {
     /// Every check.
-    pub const ALL: [Self; 20] = [
-        Self::PositionOnce,
-        Self::TermOrder,
-        Self::RealTime,
-        Self::OneShard,
-        Self::FittingReply,
-        Self::OneAnswer,
-        Self::DecidedOnce,
-        Self::NothingLost,
-        Self::NothingFromNowhere,
-        Self::Window,
-        Self::LogOrder,
-        Self::OverQuota,
-        Self::Linearizable,
-        Self::Resolved,
-        Self::Audited,
-        Self::Conclusive,
-        Self::Shelf,
-        Self::ShelfList,
-        Self::Conservation,
-        Self::Replicas,
-    ];
+    pub const ALL: &[Self] = Self::VARIANTS;
 
     /// As in the documentation.
     #[must_use]
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::PositionOnce => "position-once",
-            Self::TermOrder => "term-order",
-            Self::RealTime => "real-time",
-            Self::OneShard => "one-shard",
-            Self::FittingReply => "fitting-reply",
-            Self::OneAnswer => "one-answer",
-            Self::DecidedOnce => "decided-once",
-            Self::NothingLost => "nothing-lost",
-            Self::NothingFromNowhere => "nothing-from-nowhere",
-            Self::Window => "window",
-            Self::LogOrder => "log-order",
-            Self::OverQuota => "over-quota",
-            Self::Linearizable => "linearizable",
-            Self::Resolved => "resolved",
-            Self::Audited => "audited",
-            Self::Conclusive => "conclusive",
-            Self::Shelf => "shelf",
-            Self::ShelfList => "shelf-list",
-            Self::Conservation => "conservation",
-            Self::Replicas => "replicas",
-        }
+    pub fn name(self) -> &'static str {
+        self.into()
     }
 }
 
@@ -117,6 +74,25 @@ pub struct Violation {
     pub citizen: Option<u64>,
     /// In words.
     pub why: String,
+}
+
+impl Violation {
+    /// `records`: indexes into the records of the history, which continue into its facts.
+    pub(crate) fn new(
+        check: Check,
+        citizen: Option<u64>,
+        records: impl IntoIterator<Item = usize>,
+        why: impl Into<String>,
+    ) -> Self {
+        // The first line of a file has the program.
+        let lines: BTreeSet<usize> = records.into_iter().map(|record| record + 2).collect();
+        Self {
+            check,
+            lines: Vec::from_iter(lines),
+            citizen,
+            why: why.into(),
+        }
+    }
 }
 
 impl fmt::Display for Violation {
@@ -153,7 +129,7 @@ pub struct Report {
     pub shards: usize,
     /// Sales granted, each counted once.
     pub grants: u64,
-    /// Units of those sales.
+    /// Units of those sales, in the smallest steps of their products.
     pub units_granted: u64,
     /// Sales denied, each counted once.
     pub denials: u64,
@@ -202,16 +178,38 @@ impl Report {
         self.violations.iter().any(|found| found.check == check)
     }
 
+    /// What the cluster must count, if the history has all its sales.
+    #[must_use]
+    pub const fn totals(&self) -> Totals {
+        let Self {
+            grants,
+            units_granted,
+            slips,
+            units_on_slips,
+            voids,
+            units_voided,
+            ..
+        } = *self;
+        Totals {
+            grants,
+            units_granted,
+            slips,
+            units_on_slips,
+            voids,
+            units_voided,
+        }
+    }
+
     /// Sets the violations. The first one of each check is always listed.
     pub(crate) fn found(&mut self, mut violations: Vec<Violation>) {
         if self.known_before >= self.citizens.max(1) {
             let why =
                 "the cluster knew every citizen before the run, so no answer can be predicted";
-            violations.push(crate::checks::violation(Check::Conclusive, None, [], why));
+            violations.push(Violation::new(Check::Conclusive, None, [], why));
         }
         violations.sort_by(|one, other| (&one.lines, one.check).cmp(&(&other.lines, other.check)));
         self.violations_total = violations.len();
-        let mut seen = std::collections::BTreeSet::new();
+        let mut seen = BTreeSet::new();
         let (mut first, others): (Vec<_>, Vec<_>) = violations
             .into_iter()
             .partition(|violation| seen.insert(violation.check));

@@ -15,60 +15,17 @@
 
 use std::{
     collections::HashSet,
-    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash},
+    hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher},
 };
 
 use crate::{
-    bits::Bits,
-    case::{Mismatch, Stamp},
-    history::Position,
     limits,
+    model::{Account, ration::Terms},
+    operation::{Operation, Stamp},
 };
 
-/// An operation of either model.
-pub(crate) trait Searched {
-    /// What all operations of a citizen share.
-    type Case;
-    type Account: Clone + Default + Eq + Hash;
-    type Effect;
-
-    fn timing(&self) -> Timing;
-
-    /// Whether its answer shows that it has left the account as it was.
-    fn changes_nothing(&self) -> bool {
-        self.timing().is_read
-    }
-
-    /// Applies it after an operation with the stamp `last`, if the model allows its answer.
-    fn apply(
-        &self,
-        case: &Self::Case,
-        account: &mut Self::Account,
-        last: Option<Stamp>,
-    ) -> Result<Self::Effect, Mismatch>;
-
-    /// `false` only if the operation that was applied last has left the account as it was.
-    fn has_changed(_account: &Self::Account, _effect: &Self::Effect) -> bool {
-        true
-    }
-
-    /// Reverts the operation that was applied last.
-    fn undo(account: &mut Self::Account, effect: Self::Effect);
-}
-
-/// What is known of when an operation happened; see the fields of [`crate::case::Operation`].
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Timing {
-    pub(crate) start_us: u64,
-    pub(crate) answered_us: Option<u64>,
-    pub(crate) place: Option<Position>,
-    pub(crate) before: Option<Position>,
-    pub(crate) stamp: Option<Stamp>,
-    pub(crate) is_read: bool,
-}
-
 /// The span of an operation: it comes before every operation that starts after `end`.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Span {
     start: u64,
     end: u64,
@@ -76,30 +33,39 @@ pub(crate) struct Span {
     optional: bool,
 }
 
-/// The result of a search.
+/// Why a search has found no order.
 #[derive(Debug)]
-pub(crate) enum Outcome<Account> {
-    /// There is such an order.
-    Found,
+pub(crate) enum Failure {
     /// There is none. The dead end is the one after the most operations.
-    NotFound(Box<DeadEnd<Account>>),
+    NotFound(Box<DeadEnd>),
     /// Too many unknown outcomes, or too many dead ends.
     Inconclusive(&'static str),
 }
 
 /// An operation that could not come next.
 #[derive(Clone, Debug)]
-pub(crate) struct DeadEnd<Account> {
+pub(crate) struct DeadEnd {
     /// Index of the operation.
     pub(crate) operation: usize,
     pub(crate) account: Account,
     pub(crate) why: Mismatch,
 }
 
+/// Why an operation cannot come next.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Mismatch {
+    /// The model does not allow its answer.
+    Answer,
+    /// It is a sale with the stamp of a void that came before it.
+    BeforeVoid,
+    /// An operation with an earlier stamp is left.
+    TooEarly,
+}
+
 /// Log index and ordinal of an operation; a read comes after every command of its entry.
-fn place_of(operation: &Timing) -> Option<(u64, u64)> {
+fn place_of(operation: &Operation<'_>) -> Option<(u64, u64)> {
     let at = operation.place?;
-    let ordinal = if operation.is_read {
+    let ordinal = if operation.is_read() {
         u64::MAX
     } else {
         at.ordinal.into()
@@ -108,23 +74,21 @@ fn place_of(operation: &Timing) -> Option<(u64, u64)> {
 }
 
 /// Spans by log position. Indexes continue across splits and merges, which another check verifies.
-pub(crate) fn along_the_log(operations: &[impl Searched]) -> Vec<Span> {
+pub(crate) fn along_the_log(operations: &[Operation<'_>]) -> Vec<Span> {
     let mut placed: Vec<((u64, u64), usize)> = operations
         .iter()
         .enumerate()
-        .filter_map(|(at, operation)| Some((place_of(&operation.timing())?, at)))
+        .filter_map(|(at, operation)| Some((place_of(operation)?, at)))
         .collect();
     placed.sort_unstable();
     let mut spans: Vec<Span> = operations
         .iter()
         .map(|operation| {
-            let operation = operation.timing();
             if operation.place.is_some() {
                 return Span::default();
             }
             let ended = |&(_, at): &((u64, u64), usize)| {
                 operations[at]
-                    .timing()
                     .answered_us
                     .is_some_and(|answered_us| answered_us < operation.start_us)
             };
@@ -135,7 +99,7 @@ pub(crate) fn along_the_log(operations: &[impl Searched]) -> Vec<Span> {
                 let answered_us = operation.answered_us?;
                 placed
                     .iter()
-                    .position(|&(_, at)| answered_us < operations[at].timing().start_us)
+                    .position(|&(_, at)| answered_us < operations[at].start_us)
             });
             Span {
                 start: 2 * first as u64,
@@ -156,44 +120,57 @@ pub(crate) fn along_the_log(operations: &[impl Searched]) -> Vec<Span> {
 }
 
 /// Spans on the clients' clock.
-pub(crate) fn along_real_time(operations: &[impl Searched]) -> Vec<Span> {
-    let span = |operation: Timing| Span {
+pub(crate) fn along_real_time(operations: &[Operation<'_>]) -> Vec<Span> {
+    let span = |operation: &Operation<'_>| Span {
         start: operation.start_us,
         end: operation.answered_us.unwrap_or(u64::MAX),
         optional: operation.answered_us.is_none(),
     };
-    operations.iter().map(Searched::timing).map(span).collect()
+    operations.iter().map(span).collect()
 }
 
-impl Default for Span {
-    fn default() -> Self {
-        Self {
-            start: 0,
-            end: u64::MAX,
-            optional: true,
-        }
-    }
+/// Whether no operation in this order was answered before an earlier one was requested.
+pub(crate) fn fits_real_time(operations: &[Operation<'_>], order: &[usize]) -> bool {
+    let mut started_us = 0;
+    order.iter().map(|at| &operations[*at]).all(|operation| {
+        started_us = started_us.max(operation.start_us);
+        operation
+            .answered_us
+            .is_none_or(|answered_us| started_us <= answered_us)
+    })
 }
 
-/// Searches for an order.
-pub(crate) fn search<O: Searched>(
-    case: &O::Case,
-    operations: &[O],
+/// Searches for an order, and returns the indexes of its operations. Those that one of the `logs` has decided must also keep their
+/// order in it, and the order of these shards.
+pub(crate) fn search(
+    terms: &Terms<'_>,
+    operations: &[Operation<'_>],
     spans: &[Span],
-) -> Outcome<O::Account> {
+    logs: &[u32],
+) -> Result<Vec<usize>, Failure> {
     let unknown = spans.iter().filter(|span| span.optional).count();
     if unknown > limits::UNKNOWN_MAX {
-        return Outcome::Inconclusive("too many unknown outcomes");
+        return Err(Failure::Inconclusive("too many unknown outcomes"));
     }
+    let by_time = operations
+        .iter()
+        .map(|operation| Some(operation.stamp?.at_ms));
+    let by_log = operations.iter().map(|operation| {
+        let shard = operation.place?.shard;
+        Some((
+            logs.iter().position(|log| *log == shard)?,
+            place_of(operation)?,
+        ))
+    });
     Search {
-        case,
+        terms,
         operations,
         line: Line::new(spans),
-        stamps: Stamps::new(operations),
-        account: O::Account::default(),
+        turns: [Turns::new(by_time), Turns::new(by_log)],
+        account: Account::default(),
         last: None,
         required: spans.len() - unknown,
-        placed: Bits::default(),
+        placed: vec![false; spans.len()],
         taken: Vec::with_capacity(spans.len()),
         dead: HashSet::new(),
         furthest: None,
@@ -201,56 +178,52 @@ pub(crate) fn search<O: Searched>(
     .run()
 }
 
-struct Search<'s, O: Searched> {
-    case: &'s O::Case,
-    operations: &'s [O],
+struct Search<'s> {
+    terms: &'s Terms<'s>,
+    operations: &'s [Operation<'s>],
     line: Line,
-    stamps: Stamps,
-    account: O::Account,
+    /// By the time of decision, and by the log.
+    turns: [Turns; 2],
+    account: Account,
+    /// The highest stamp that is placed.
     last: Option<Stamp>,
     /// Operations that must be placed and are not yet.
     required: usize,
-    placed: Bits,
-    taken: Vec<Step<O::Effect>>,
+    placed: Vec<bool>,
+    taken: Vec<Step>,
     /// The states from which no order leads to the end; see [`Search::state`].
     dead: HashSet<[u64; 2]>,
-    furthest: Option<(usize, DeadEnd<O::Account>)>,
+    furthest: Option<(usize, DeadEnd)>,
 }
 
-/// A placed operation, with what is needed to revert it.
-struct Step<Effect> {
+/// A placed operation, with the account and the stamp before it.
+struct Step {
     operation: usize,
-    effect: Effect,
+    account: Account,
     last: Option<Stamp>,
-    /// It has changed nothing: no other choice needs to be tried.
-    settled: bool,
 }
 
-impl<O: Searched> Search<'_, O> {
-    fn run(mut self) -> Outcome<O::Account> {
+impl Search<'_> {
+    fn run(mut self) -> Result<Vec<usize>, Failure> {
         let mut cursor = self.place_reads();
         while self.required > 0 {
             match self.line.event(cursor) {
                 // Every possible next operation was tried.
-                Event::End(_) | Event::None => match self.step_back() {
-                    Ok(Some(next)) => cursor = next,
-                    Ok(None) => return self.not_found(),
-                    Err(why) => return Outcome::Inconclusive(why),
-                },
+                Event::End(_) | Event::None => cursor = self.step_back()?,
                 Event::Start(operation) => match self.place(operation) {
                     true => cursor = self.place_reads(),
                     false => cursor = self.line.after(cursor),
                 },
             }
         }
-        Outcome::Found
+        Ok(self.taken.iter().map(|step| step.operation).collect())
     }
 
     /// Places every read that may come next and matches, also if a command began before it. Returns where to continue.
     fn place_reads(&mut self) -> usize {
         let mut cursor = self.line.first();
         while let Event::Start(operation) = self.line.event(cursor) {
-            cursor = if self.operations[operation].timing().is_read && self.place(operation) {
+            cursor = if self.operations[operation].is_read() && self.place(operation) {
                 self.line.first()
             } else {
                 self.line.after(cursor)
@@ -262,66 +235,84 @@ impl<O: Searched> Search<'_, O> {
     /// Places an operation next, unless the model disagrees or the result is a known dead end.
     fn place(&mut self, operation: usize) -> bool {
         let candidate = &self.operations[operation];
-        if !self.stamps.may_come(operation) {
-            self.note(operation, Mismatch::TooEarly);
-            return false;
-        }
-        let effect = match candidate.apply(self.case, &mut self.account, self.last) {
-            Ok(effect) => effect,
+        let after = match self.account_after(operation) {
+            Ok(after) => after,
             Err(why) => {
                 self.note(operation, why);
                 return false;
             }
         };
-        self.placed.insert(operation);
-        let is_idle = self.line.is_optional(operation) && !O::has_changed(&self.account, &effect);
-        if is_idle || (!self.dead.is_empty() && self.dead.contains(&self.state())) {
-            O::undo(&mut self.account, effect);
-            self.placed.remove(operation);
+        let is_idle = self.line.is_optional(operation) && after == self.account;
+        self.placed[operation] = true;
+        if is_idle || (!self.dead.is_empty() && self.dead.contains(&self.state(&after))) {
+            self.placed[operation] = false;
             return false;
         }
-        let timing = candidate.timing();
         self.taken.push(Step {
             operation,
-            effect,
+            account: std::mem::replace(&mut self.account, after),
             last: self.last,
-            settled: candidate.changes_nothing(),
         });
-        self.last = later(self.last, timing.stamp);
+        self.last = self.last.max(candidate.stamp);
         self.required -= usize::from(!self.line.is_optional(operation));
         self.line.lift(operation);
-        self.stamps.lift(operation);
+        self.turns
+            .iter_mut()
+            .for_each(|turns| turns.lift(operation));
         true
     }
 
-    /// Reverts operations up to the last one with another choice. Returns where to continue; `None`: no choice is left.
-    fn step_back(&mut self) -> Result<Option<usize>, &'static str> {
-        while let Some(step) = self.taken.pop() {
+    fn account_after(&self, operation: usize) -> Result<Account, Mismatch> {
+        let candidate = &self.operations[operation];
+        if !self.turns.iter().all(|turns| turns.may_come(operation)) {
+            return Err(Mismatch::TooEarly);
+        }
+        let void_at_same_time = candidate.stamp.map(|own| Stamp { undid: true, ..own });
+        if candidate.is_sale() && self.last.is_some() && self.last == void_at_same_time {
+            return Err(Mismatch::BeforeVoid);
+        }
+        candidate
+            .applied_to(&self.account, self.terms)
+            .ok_or(Mismatch::Answer)
+    }
+
+    /// Reverts operations up to the last one with another choice. Returns where to continue.
+    fn step_back(&mut self) -> Result<usize, Failure> {
+        while let Some(Step {
+            operation,
+            account,
+            last,
+        }) = self.taken.pop()
+        {
             if self.dead.len() >= limits::DEAD_ENDS_MAX {
-                return Err("too many orders to try");
+                return Err(Failure::Inconclusive("too many orders to try"));
             }
-            if !step.settled {
-                self.dead.insert(self.state());
+            // If it has changed nothing, then taking it later cannot lead to other orders.
+            let has_other_choice = !self.operations[operation].changes_nothing();
+            if has_other_choice {
+                self.dead.insert(self.state(&self.account));
             }
-            self.line.put_back(step.operation);
-            self.stamps.put_back(step.operation);
-            self.required += usize::from(!self.line.is_optional(step.operation));
-            O::undo(&mut self.account, step.effect);
-            self.placed.remove(step.operation);
-            self.last = step.last;
-            if !step.settled {
-                let start = self.line.start_of(step.operation);
-                return Ok(Some(self.line.after(start)));
+            self.line.put_back(operation);
+            self.turns
+                .iter_mut()
+                .for_each(|turns| turns.put_back(operation));
+            self.required += usize::from(!self.line.is_optional(operation));
+            (self.account, self.last, self.placed[operation]) = (account, last, false);
+            if has_other_choice {
+                return Ok(self.line.after(self.line.start_of(operation)));
             }
         }
-        Ok(None)
+        Err(match self.furthest.take() {
+            Some((_, dead_end)) => Failure::NotFound(Box::new(dead_end)),
+            None => Failure::Inconclusive("no operation may come first"),
+        })
     }
 
     /// A hash of the placed operations and the account, which can take many kilobytes. The last stamp follows from them. If two
     /// states had the same, an order could only be missed.
-    fn state(&self) -> [u64; 2] {
+    fn state(&self, account: &Account) -> [u64; 2] {
         let hasher = BuildHasherDefault::<DefaultHasher>::default();
-        [0_u8, 1].map(|half| hasher.hash_one((half, &self.placed, &self.account)))
+        [0_u8, 1].map(|half| hasher.hash_one((half, &self.placed, account)))
     }
 
     fn note(&mut self, operation: usize, why: Mismatch) {
@@ -335,30 +326,11 @@ impl<O: Searched> Search<'_, O> {
             self.furthest = Some((depth, dead_end));
         }
     }
-
-    fn not_found(self) -> Outcome<O::Account> {
-        match self.furthest {
-            Some((_, dead_end)) => Outcome::NotFound(Box::new(dead_end)),
-            // No operation was tried, because none can be the first.
-            None => Outcome::Inconclusive("no operation may come first"),
-        }
-    }
 }
 
-/// The later stamp. At the same time, a void is remembered: a sale after it needs a later time.
-fn later(last: Option<Stamp>, own: Option<Stamp>) -> Option<Stamp> {
-    match (last, own) {
-        (Some(last), Some(own)) if last.at_ms == own.at_ms => Some(Stamp {
-            undid: last.undid || own.undid,
-            ..own
-        }),
-        (last, own) => last.max(own),
-    }
-}
-
-/// The stamps of operations that are not placed.
-struct Stamps {
-    /// The rank of each operation's stamp.
+/// Lets the operations that have a key come only in the order of their keys.
+struct Turns {
+    /// The rank of each operation's key.
     rank: Vec<Option<usize>>,
     /// For each rank: operations that are not placed.
     open: Vec<usize>,
@@ -366,26 +338,25 @@ struct Stamps {
     next: usize,
 }
 
-impl Stamps {
-    fn new(operations: &[impl Searched]) -> Self {
-        let stamps = operations.iter().filter_map(|it| it.timing().stamp);
-        let mut times: Vec<i64> = stamps.map(|stamp| stamp.at_ms).collect();
-        times.sort_unstable();
-        times.dedup();
-        let mut open = vec![0; times.len()];
-        let rank = |operation: Timing| {
-            let rank = times.binary_search(&operation.stamp?.at_ms).ok()?;
+impl Turns {
+    fn new<Key: Ord>(keys: impl Iterator<Item = Option<Key>> + Clone) -> Self {
+        let mut sorted: Vec<Key> = keys.clone().flatten().collect();
+        sorted.sort_unstable();
+        sorted.dedup();
+        let mut open = vec![0; sorted.len()];
+        let rank = |key: Option<Key>| {
+            let rank = sorted.binary_search(&key?).ok()?;
             open[rank] += 1;
             Some(rank)
         };
         Self {
-            rank: operations.iter().map(Searched::timing).map(rank).collect(),
+            rank: keys.map(rank).collect(),
             open,
             next: 0,
         }
     }
 
-    /// Whether no operation with an earlier stamp is left.
+    /// Whether no operation with a lower key is left.
     fn may_come(&self, operation: usize) -> bool {
         self.rank[operation].is_none_or(|rank| rank <= self.next)
     }

@@ -30,15 +30,9 @@ impl Excuse {
     pub const UNCERTAIN_TIMES: Self = Self(
         "holders never show their shard's time: first an answer was lost or repeated, or they moved",
     );
-    /// See [`Rule::may_deny`](crate::rules::Rule::may_deny).
+    /// See [`Rule::may_deny`](crate::history::program::Rule::may_deny).
     pub const UNMODELLED_DENIAL: Self =
         Self("verdicts are believed: the model lacks the reason of their denial");
-    /// The model has only the rules of version 6.
-    pub const EARLIER_FLAGS: Self =
-        Self("slips may have any flag: the cluster was below version 6");
-    /// Everything else about the grant is still checked.
-    pub const LAPSING_GRANT: Self =
-        Self("grants may lapse before the holder's day: the cluster was at version 6");
     /// The flag must still fit the state before the change, or that after it.
     pub const UNTIMED_CHANGE: Self = Self(
         "slips may have one of several flags: the register changed around their sale, or the rule around their upload",

@@ -10,8 +10,8 @@ import { test } from "node:test";
 
 /** `make test` runs a copy of this folder. */
 const repository = process.env.QUORATE_REPOSITORY ?? join(import.meta.dirname, "../../..");
-const [machine, counter, books, offers, shifts, closing] = await Promise.all(
-  ["machine", "counter", "books", "offer", "shift", "closing"].map(
+const [machine, counter, books, ration, shifts, closing] = await Promise.all(
+  ["machine", "counter", "books", "ration", "shift", "closing"].map(
     (name) => import(join(repository, `gateway/web/till/${name}.js`)),
   ),
 );
@@ -102,7 +102,7 @@ class Shop {
       this.handedOver.add(this.permit.id);
     const id = sold && !misread && !counter.isScreen(task) ? sold.requestId : undefined;
     if (id !== this.permit.id) this.permit = { id, sinceMs: this.nowMs };
-    const text = offers.offerOf(this.state)?.isDoubtful ? customer.id.number : "";
+    const text = ration.basketOf(this.state)?.isDoubtful ? customer.id.number : "";
     if (text !== this.warning.text) this.warning = { text, sinceMs: this.nowMs };
   }
 

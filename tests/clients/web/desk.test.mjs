@@ -192,8 +192,8 @@ test("fuel: a vehicle's class is corrected, it is held and released, its sale is
   for (const fact of [
     /2\.655 of 15 L/,
     /below serial 1/,
-    /diesel 12\.345 L.*settled from diesel 15 L, case F-2/,
-    /petrol 0\.5 L/,
+    /12\.345 L diesel.*settled from 15 L diesel, case F-2/,
+    /0\.5 L petrol/,
   ]) {
     assert.match(text, fact);
   }
@@ -210,7 +210,7 @@ test("the desk opens with whether the holder may buy, and gives a grant after a 
   assert.deepEqual(await barriers(page), []);
   assert.match(
     run("admin", "history", odd, ...FUEL).text,
-    /may buy +from .*21 Mar.*grant +diesel 7\.5 L on 2026-03-20, case T-1/s,
+    /may buy +from .*21 Mar.*grant +7\.5 L diesel on 2026-03-20, case T-1/s,
   );
 });
 
@@ -270,9 +270,9 @@ test("grain: the limit that denied a basket is named, and commands lower and und
     run("admin", verb, HOUSEHOLD, ...GRAIN, "--sale", sale, "--reason=weighed again", "--case=G-2", ...lines);
   const refused = change("settle", first, "--line=rice=19.5");
   assert.equal(refused.status, 3);
-  assert.match(refused.text, /NOT SETTLED.*\n.*rice 20 kg, sugar 0\.75 kg/);
-  assert.match(change("settle", first, "--line=sugar=0.75", "--line=rice=19.5").text, /^SETTLED\n.*rice 19\.5 kg/);
-  assert.match(change("correct", second).text, /^UNDONE: wheat 2\.5 kg, sugar 0\.25 kg given back/);
+  assert.match(refused.text, /NOT SETTLED.*\n.*20 kg rice, 0\.75 kg sugar/);
+  assert.match(change("settle", first, "--line=sugar=0.75", "--line=rice=19.5").text, /^SETTLED: .*19\.5 kg rice/);
+  assert.match(change("correct", second).text, /^UNDONE: 2\.5 kg wheat, 0\.25 kg sugar given back/);
 
   await press("Reload");
   await says("denials", /Deciding limit: Sugar · each month, with 0\.25\skg of 1\skg left/);

@@ -7,8 +7,8 @@ import { test } from "node:test";
 
 /** `make test` runs a copy of this folder. */
 const repository = process.env.QUORATE_REPOSITORY ?? join(import.meta.dirname, "../../..");
-const names = ["machine", "counter", "tasks", "books", "entry", "offer", "id", "text", "pace", "rule"];
-const [machine, counter, tasks, books, entry, offers, ids, texts, pace, rules] = await Promise.all(
+const names = ["machine", "counter", "tasks", "books", "entry", "ration", "id", "text", "pace", "rule"];
+const [machine, counter, tasks, books, entry, ration, ids, texts, pace, rules] = await Promise.all(
   names.map((name) => import(join(repository, `gateway/web/till/${name}.js`))),
 );
 const vectors = (name) => JSON.parse(readFileSync(join(repository, `proto/vectors/${name}.json`), "utf8"));
@@ -126,7 +126,8 @@ class Till {
   }
 
   get offer() {
-    return offers.offerOf(this.state);
+    const basket = ration.basketOf(this.state);
+    return basket && { ...basket, quantity: Number(basket.lines[0].quantity) };
   }
 }
 
@@ -274,6 +275,8 @@ test("without a connection, each customer is offered their own ration", () => {
   assert.equal(till.serve(child, UNANSWERED).offer.quantity, 5);
   const withoutRule = new Till({ rules: {}, limits: { mask: { limit: 2 } } });
   assert.equal(withoutRule.serve(child, UNANSWERED).offer.quantity, 2);
+  const raised = withoutRule.press("+").offer;
+  assert.deepEqual([raised.quantity, raised.isDoubtful], [3, false], "without a rule, the clerk decides");
 });
 
 test("no offer exceeds the largest sale", () => {
@@ -318,18 +321,19 @@ test("without a connection, the till knows whose day it is and who may buy for a
 test("a waiting slip counts in its own window and program only", () => {
   const offer = (more, ofRule, answer = UNANSWERED) => {
     const till = new Till({ sales: [sale({ isPaper: true, ...more })], ...ruled(ofRule) });
-    const { quantity, bought, isDoubtful, wasToday } = till.serve(adult, answer).offer;
-    return [quantity, bought, isDoubtful, wasToday];
+    const { quantity, bought, isDoubtful } = till.serve(adult, answer).offer;
+    return [quantity, Number(bought[0]?.quantity ?? 0), isDoubtful];
   };
   const sunday = { soldAtMs: MONDAY_MS - 1000 };
-  assert.deepEqual(offer({}), [1, 2, false, true]);
-  assert.deepEqual(offer({}, { singleVisit: true }), [3, 2, true, true]);
-  assert.deepEqual(offer({ quantity: 3 }), [3, 3, true, true]);
-  assert.deepEqual(offer(sunday), [3, 0, false, true]);
-  assert.deepEqual(offer(sunday, { windowStart: at(MONDAY_MS - DAY_MS) }), [1, 2, false, false]);
-  assert.deepEqual(offer({ program: "kit" }), [3, 0, false, true]);
-  assert.deepEqual(offer({}, {}, yes(3)), [1, 2, false, true]);
-  assert.deepEqual(offer({}, {}, yes(1, [{ requestId: "sale" }])), [1, 0, false, true]);
+  assert.deepEqual(offer({}), [1, 2, false]);
+  assert.deepEqual(offer({}, { singleVisit: true }), [3, 2, true]);
+  assert.deepEqual(offer({ quantity: 3 }), [3, 3, true]);
+  assert.deepEqual(offer(sunday), [3, 0, false]);
+  assert.deepEqual(offer(sunday, { windowStart: at(MONDAY_MS - DAY_MS) }), [1, 2, false]);
+  assert.deepEqual(offer({ program: "kit" }), [3, 0, false]);
+  assert.deepEqual(offer({}, { singleVisit: true }, yes(3)), [3, 2, true]);
+  assert.deepEqual(offer({}, {}, yes(3)), [1, 2, false]);
+  assert.deepEqual(offer({}, {}, yes(1, [{ requestId: "sale" }])), [1, 0, false]);
 });
 
 test("a sale whose answer is lost is listed, and can be undone or repeated on a slip", () => {
@@ -364,15 +368,18 @@ test("a sale of another till is listed, and undone with the customer's ID", () =
 
 test("a sale uses tickets up unless the clerk says otherwise, and its undoing gives them back", () => {
   const tickets = (held, ...keys) =>
-    new Till(stocked(20, held)).serve(adult, yes(3)).press(...keys, "F12").confirmed[0].sale.tickets;
-  assert.deepEqual([tickets(10), tickets(2), tickets(0), tickets(10, "Shift+F7")], [3, 2, 0, 0]);
-  const [unsure, sure, undone] = [{ isUnsure: true }, {}, { isUndone: true }].map((more) => sale({ tickets: 2, ...more }));
-  const delta = (before, after) => books.ticketChange(before, after)?.request.delta;
-  assert.deepEqual(
-    [delta(undefined, unsure), delta(unsure, sure), delta(sure, sure), delta(sure, undone)],
-    [undefined, -2, undefined, 2],
-  );
-  assert.equal(delta(unsure, undone), undefined);
+    new Till(stocked(20, held)).serve(adult, yes(3)).press(...keys, "F12").confirmed[0].sale.held[0]?.quantity;
+  assert.deepEqual([tickets(10), tickets(2), tickets(0), tickets(10, "Shift+F7")], ["3", "2", undefined, undefined]);
+  const delta = (before, after) => books.heldChanges(before, after)[0]?.request.delta;
+  // Release 1.2.0 has stored `tickets`.
+  for (const used of [{ held: [{ product: "large", quantity: "2" }] }, { tickets: 2 }]) {
+    const [unsure, sure, undone] = [{ isUnsure: true }, {}, { isUndone: true }].map((more) => sale({ ...used, ...more }));
+    assert.deepEqual(
+      [delta(undefined, unsure), delta(unsure, sure), delta(sure, sure), delta(sure, undone)],
+      [undefined, -2, undefined, 2],
+    );
+    assert.equal(delta(unsure, undone), undefined);
+  }
 });
 
 test("the stock allows for everything that waits, and so does a count", () => {

@@ -12,8 +12,8 @@ const names = ["machine", "counter", "basket", "settling", "books", "ration", "q
 const [machine, counter, baskets, settling, books, ration, quantity, ids, cards, language, entry] = await Promise.all(
   names.map((name) => import(join(folder, `${name}.js`))),
 );
-const [late, memories, offers, tasks, shares] = await Promise.all(
-  ["late", "memory", "offer", "tasks", "shares"].map((name) => import(join(folder, `${name}.js`))),
+const [late, memories, tasks, shares] = await Promise.all(
+  ["late", "memory", "tasks", "shares"].map((name) => import(join(folder, `${name}.js`))),
 );
 const json = (...path) => JSON.parse(readFileSync(join(...path), "utf8"));
 const vectors = (name) => json(repository, `proto/vectors/${name}.json`);
@@ -207,8 +207,10 @@ const allowance = (remaining, from, until, more) => ({
 const verdict = (remaining, more) => ({
   ...{ purchases: [], decidedAt: at(NOW_MS - 60_000), windowEnd: at(NOW_MS + 3600_000), holderClass: "car", members: 1 },
   standings: [allowance(remaining, -1, 1, { limit: LIMITS[0] })],
+  allowances: [allowance(remaining, -1, 1)],
   ...more,
 });
+const NO_RATION = allowance("0", -1, 1, { limit: limit({ amount: "0" }), allowed: "0" });
 const granted = (remaining) => ({ kind: "yes", verdict: verdict(remaining) });
 const USED_UP = { kind: "no", verdict: verdict("0", { reason: 1 }) };
 
@@ -245,7 +247,7 @@ test("without a connection, the till knows its earlier sales and the ledger's la
   assert.equal(left(own), 5000);
   assert.equal(left(memories.withSale(own, "sale", sale("10", { soldAtMs: NOW_MS - 7200_000 }))), 15_000, "of the last window");
   assert.equal(left(told(memories.NOTHING, USED_UP.verdict)), 0);
-  assert.equal(left(told(memories.NOTHING, verdict("0", { standings: [allowance("0", -3, -1)] }))), 15_000);
+  assert.equal(left(told(memories.NOTHING, verdict("0", { allowances: [allowance("0", -3, -1)] }))), 15_000);
   const shared = told(own, verdict("2"));
   assert.equal(left(shared), 2000, "its own sale counts once");
   assert.equal(left(memories.withSale(shared, "sale", sale("7.5"))), 4500, "after a settlement");
@@ -255,16 +257,16 @@ test("without a connection, the till knows its earlier sales and the ledger's la
 
   const typed = new Till().serve("CAB1234", UNANSWERED, told(memories.NOTHING, verdict("15"))).basket;
   assert.deepEqual([typed.remaining, typed.isGuessed, typed.shares.length], [15_000, false, 1]);
-  const blocked = told(memories.NOTHING, { decidedAt: at(NOW_MS), purchases: [], detail: 2 });
+  const blocked = told(memories.NOTHING, { decidedAt: at(NOW_MS), purchases: [], detail: 2, allowances: [NO_RATION] });
   assert.equal(new Till().serve(car, UNANSWERED, blocked).basket.isDoubtful, true);
 
   const older = { site: { programs: [{ ...fuel, extended: false, products: [{ id: "mask" }] }] } };
   const rule = { limits: [], limit: 3, windowStart: at(NOW_MS - 3600_000) };
   const elsewhere = told(
     memories.NOTHING,
-    verdict("", { standings: [], holderClass: "", limit: 3, remaining: 1, windowStart: rule.windowStart }),
+    verdict("", { holderClass: "", allowances: [allowance("1", -1, 1, { limit: limit({ amount: "3" }), allowed: "3" })] }),
   );
-  assert.equal(offers.offerOf(new Till(older, rule).serve(car, UNANSWERED, elsewhere).state).remaining, 1);
+  assert.equal(new Till(older, rule).serve(car, UNANSWERED, elsewhere).basket.remaining, 1);
 });
 
 const allowing = (allowances, more, memory = memories.NOTHING) =>
@@ -284,25 +286,24 @@ test("all allowances hold until they end, with or without a rule, and replace th
 });
 
 test("a refusal holds without a connection, and no exception lifts it", () => {
-  const refusal = allowing([allowance("0", -1, 1, { limit: limit({ amount: "0" }), allowed: "0" })]);
-  const ofOlderGateway = allowing([], { standings: [] });
-  for (const memory of [refusal, ofOlderGateway]) {
+  const refusal = allowing([NO_RATION]);
+  // As release 1.0.0 has stored it.
+  const stored = { sales: [], told: { ...refusal.told, standings: [] } };
+  for (const memory of [refusal, stored]) {
     const till = new Till().on(counter.chosen, { exception: "ambulance" }).serve(car, UNANSWERED, memory).write("1");
     assert.deepEqual([till.basket.isEntitled, till.press("F12").work("sell")], [false, []]);
   }
   assert.deepEqual(
-    [13, 14].map((days) => memories.allowancesAt(ofOlderGateway.told, NOW_MS + days * 86_400_000).length),
+    [13, 14].map((days) => memories.allowancesAt(stored.told, NOW_MS + days * 86_400_000).length),
     [1, 0],
   );
-  const usedUp = allowing([], { standings: [allowance("0", -9, -1, { tightest: true })], nextEligibleTime: at(NOW_MS + 1000) });
-  assert.equal(new Till().serve(car, UNANSWERED, usedUp).basket.remaining, 0, "a rolling window of an older gateway");
 });
 
 test("an unknown holder gets the ration that the gateway has published, less the sales of this till", () => {
   const memory = memories.withSale(memories.NOTHING, "sale", sale("10"));
-  const basket = (rule) => new Till({}, { limit: 15, ...rule }).serve("CAB1234", UNANSWERED, memory).basket;
-  assert.equal(basket({ unknownHolderLimits: [{ limit: limit({ amount: "12" }) }] }).remaining, 2000);
-  assert.deepEqual([basket().remaining, basket().isGuessed], [5000, true], "an older gateway");
+  const unknownHolderLimits = [{ limit: limit({ amount: "12" }) }];
+  const { basket } = new Till({}, { unknownHolderLimits }).serve("CAB1234", UNANSWERED, memory);
+  assert.deepEqual([basket.remaining, basket.isGuessed], [2000, true]);
 });
 
 test("with a connection, waiting slips count as far as the answer lacks them", () => {
@@ -319,7 +320,7 @@ test("what release 1.0.0 has stored of an answer in the older form still holds",
     { site: { programs: [{ ...fuel, extended: false, products: [{ id: "mask" }] }] } },
     { limits: [], limit: 3 },
   );
-  assert.equal(offers.offerOf(till.serve(car, UNANSWERED, { sales: [], told }).state).remaining, 1);
+  assert.equal(till.serve(car, UNANSWERED, { sales: [], told }).basket.remaining, 1);
 });
 
 test("a memory ends with its last allowance or the longest window of the rule, whichever is later", () => {

@@ -83,14 +83,10 @@ test("a quiet till is listed with its site", async () => {
   await page.unrouteAll({ behavior: "wait" });
 });
 
-test("a problem that stops sales is red, and an earlier release is never green", async () => {
+test("a problem that stops sales is red", async () => {
   const reported = (kind, selling) => (status) => {
     status.selling = selling;
     status.problems = [{ kind: `PROBLEM_KIND_${kind}`, selling, detail: "<b>text</b>", remedy: "", runbook: "" }];
-  };
-  const earlier = (leader) => (status) => {
-    Object.assign(status, { selling: "SELLING_UNSPECIFIED", problems: [], gateways: [], recent: undefined });
-    status.shards[1].leader_node = leader;
   };
   const cutOff = (status) => {
     reported("GATEWAY_CUT_OFF", "SELLING_UNKNOWN")(status);
@@ -104,8 +100,6 @@ test("a problem that stops sales is red, and an earlier release is never green",
     [reported("OF_A_LATER_RELEASE", "SELLING_UNKNOWN"), "stopped", "Probably not selling", "Another problem · <b>text</b>"],
     [cutOff, "stopped", "Cannot tell whether we are selling", "This gateway is cut off"],
     [reported("CALLS_FAILING", "SELLING_UNKNOWN"), "warning", "Cannot tell whether we are selling", "Calls are failing"],
-    [earlier(1), "warning", "Probably selling", "earlier release"],
-    [earlier(0), "stopped", "Some people cannot buy", "Shards have no leader"],
   ];
   let edit = () => {};
   await editOverview(page, ({ status }) => edit(status));

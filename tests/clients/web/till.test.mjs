@@ -508,7 +508,7 @@ test("a sale whose answer was lost is listed after a reload, and another till un
   await other.context().close();
 });
 
-test("goods, a count and tickets wait with the slips, also for a cluster that can only set the held units", async () => {
+test("goods, a count and tickets wait with the slips", async () => {
   const page = await open({ serviceWorkers: "block" });
   await page.addInitScript(() => (navigator.storage.persist = async () => false));
   await enrol(page, "12000001");
@@ -534,8 +534,6 @@ test("goods, a count and tickets wait with the slips, also for a cluster that ca
   await showsLeft(page, 14);
   await restore(page);
   await ledgerHas("20 6");
-  const unimplemented = { "content-type": "application/grpc-web+proto", "grpc-status": "12" };
-  await page.route("**/ChangeHeld", (route) => route.fulfill({ headers: unimplemented }));
   await undo(page, page.locator("aside li.own").first());
   await ledgerHas("22 8");
   await page.context().close();
@@ -670,7 +668,7 @@ test("a clock that falls back while the browser is closed gives no second ration
   assert.equal(quorate("history", customer(31)).purchases.length, 0);
   // The ledger does not know of the sale, but the till does. Its next answer tells the time.
   await show(page, customer(31));
-  await page.locator(".answer.good", { hasText: "오늘 여기서 이미 2개 샀습니다" }).waitFor();
+  await page.locator(".answer.good", { hasText: "여기서 이미 구매: 2개" }).waitFor();
   await page.unroute("**/GetStock");
   await page.locator(".state.good").waitFor({ timeout: 90_000 });
   const { purchases } = quorate("admin", "history", customer(31));
@@ -724,7 +722,7 @@ test("without a connection, F12 sells nobody a second ration, and the stock is c
   await showsLeft(page, first - 2);
   await cut(page);
   await show(page, customer(35));
-  await page.getByText("오늘 여기서 이미 2개 샀습니다").waitFor();
+  await page.getByText("여기서 이미 구매: 2개").waitFor();
   await confirm(page);
   await page.waitForTimeout(500);
   assert.equal(await page.locator("aside li.own").count(), 1);
@@ -961,7 +959,7 @@ test("the answer is announced once, and nothing else is", async () => {
   // Longer than the list of the day and the stock take.
   await page.waitForTimeout(2000);
   const texts = await announced.jsonValue();
-  assert.equal(texts.at(-1), "2개 팔 수 있습니다");
+  assert.equal(texts.at(-1), "2개 가능");
   assert.equal(texts.filter((text) => text === texts.at(-1)).length, 1, String(texts));
   await page.context().close();
 });

@@ -110,14 +110,6 @@ test("a till of the last release keeps its copy until it can get all of the new 
   await handsIn();
 });
 
-test("the worker of the last release cannot mix its files into an upgraded till", async (context) => {
-  const { line, page, handsIn } = await withSlip(context, () => false);
-  line.isOld = (path) => path !== "/counter.js";
-  assert.equal(await update(page), false);
-  assert.equal(await isOfToday(page), true);
-  await handsIn();
-});
-
 test("a till that the last release has left blank opens again by itself", async (context) => {
   const { line, page, handsIn } = await withSlip(context, () => true);
   await page.evaluate(async () => {

@@ -6,7 +6,7 @@ use quorate_harness::{
     citizens,
     cluster::{Cluster, PROGRAM as RATION, SITES},
 };
-use quorate_link::{ChannelOptions, Role, TlsClient, certs::GATEWAY_SERVER_NAME};
+use quorate_link::{Role, TlsClient};
 use quorate_proto::{
     admin::{
         CorrectSaleRequest, GetShadowCountsRequest, ListCitizenSalesRequest, ListProgramsRequest,
@@ -19,8 +19,8 @@ use quorate_proto::{
 };
 use tonic::transport::Channel;
 
-use super::{NO_ID, new_id};
-use crate::wire::{Raw, citizen, expect};
+use super::NO_ID;
+use crate::wire::{Answer as _, Raw, citizen, connect, new_id};
 
 const CITIZEN: u64 = 93_001;
 
@@ -28,9 +28,8 @@ const CITIZEN: u64 = 93_001;
 pub(crate) async fn operator(cluster: &Cluster) -> anyhow::Result<AdminClient<Channel>> {
     let material = cluster.material(&Role::operator("harness"))?;
     let tls = TlsClient::new(&material, &cluster.env)?;
-    let address = &cluster.gateway_addresses()[0];
-    let channel = tls.connect(address, GATEWAY_SERVER_NAME, ChannelOptions::default());
-    Ok(AdminClient::new(channel.await?))
+    let channel = connect(&tls, &cluster.gateway_addresses()[0]).await?;
+    Ok(AdminClient::new(channel))
 }
 
 pub(crate) async fn wrong_calls(raw: &Raw, cluster: &Cluster) -> anyhow::Result<()> {
@@ -42,32 +41,28 @@ pub(crate) async fn wrong_calls(raw: &Raw, cluster: &Cluster) -> anyhow::Result<
 }
 
 async fn sites(client: &mut AdminClient<Channel>, raw: &Raw) -> anyhow::Result<()> {
+    let request = |code: &str, suspended| SuspendSiteRequest {
+        site_code: code.to_owned(),
+        suspended,
+        closed: false,
+    };
     for suspended in [true, false] {
-        let suspend = |code: &str| SuspendSiteRequest {
-            site_code: code.to_owned(),
-            suspended,
-            closed: false,
-        };
-        let error = client.suspend_site(suspend("no-such-site")).await;
-        let error = error.expect_err("an unknown site");
-        expect(&error, UnknownSite, Some("site_code"), "");
+        let suspend = |code: &str| request(code, suspended);
+        let answer = client.suspend_site(suspend("no-such-site")).await;
+        answer.refuses(UnknownSite, "site_code", "");
         for code in ["", "no site!", "약국"] {
-            let error = client.suspend_site(suspend(code)).await.expect_err(code);
-            expect(&error, InvalidField, Some("site_code"), code);
+            let answer = client.suspend_site(suspend(code)).await;
+            answer.refuses(InvalidField, "site_code", code);
         }
     }
     // A terminal is no operator.
     let mut terminal = AdminClient::new(raw.channel.clone());
-    let suspend = SuspendSiteRequest {
-        site_code: SITES[0].to_owned(),
-        suspended: true,
-        closed: false,
-    };
-    let error = terminal.suspend_site(raw.request(suspend)).await;
-    expect(&error.expect_err("no operator"), RoleRequired, None, "");
+    let suspend = request(SITES[0], true);
+    let answer = terminal.suspend_site(raw.request(suspend)).await;
+    answer.refuses(RoleRequired, "", "");
     let list = raw.request(ListProgramsRequest {});
-    let error = terminal.list_programs(list).await;
-    expect(&error.expect_err("no operator"), RoleRequired, None, "");
+    let answer = terminal.list_programs(list).await;
+    answer.refuses(RoleRequired, "", "");
     Ok(())
 }
 
@@ -125,8 +120,8 @@ async fn corrections(client: &mut AdminClient<Channel>, cluster: &Cluster) -> an
     for (spoil, reason, field) in spoils {
         let mut wrong = good();
         spoil(&mut wrong);
-        let error = client.correct_sale(wrong).await.expect_err(field);
-        expect(&error, reason, Some(field), NO_ID);
+        let answer = client.correct_sale(wrong).await;
+        answer.refuses(reason, field, NO_ID);
     }
     // An unknown sale is an answer, not an error.
     let answer = client.correct_sale(good()).await?.into_inner().result;
@@ -135,19 +130,15 @@ async fn corrections(client: &mut AdminClient<Channel>, cluster: &Cluster) -> an
         .is_some_and(|void| !void.voided && void.refusal() == VoidRefusal::SaleNotFound);
     ensure!(refused, "{answer:?}");
 
-    let list = ListCitizenSalesRequest {
-        citizen: Some(citizen(NO_ID)),
-        program: RATION.to_owned(),
+    let list = |number: &str, program: &str| ListCitizenSalesRequest {
+        citizen: Some(citizen(number)),
+        program: program.to_owned(),
     };
-    let error = client.list_citizen_sales(list).await.expect_err("an ID");
-    expect(&error, InvalidCitizenId, Some("citizen.number"), NO_ID);
-    let list = ListCitizenSalesRequest {
-        citizen: Some(citizen(&citizens::number(CITIZEN))),
-        program: "NO PROGRAM!".to_owned(),
-    };
-    let error = client.list_citizen_sales(list).await;
-    let error = error.expect_err("a program");
-    expect(&error, UnknownProgram, Some("program"), "");
+    let answer = client.list_citizen_sales(list(NO_ID, RATION)).await;
+    answer.refuses(InvalidCitizenId, "citizen.number", NO_ID);
+    let unknown = list(&citizens::number(CITIZEN), "NO PROGRAM!");
+    let answer = client.list_citizen_sales(unknown).await;
+    answer.refuses(UnknownProgram, "program", "");
     Ok(())
 }
 
@@ -171,32 +162,25 @@ async fn reports(client: &mut AdminClient<Channel>) {
             first_date: first.to_owned(),
             last_date: last.to_owned(),
         };
-        let error = client.report_daily(ask).await.expect_err(field);
-        expect(&error, reason, Some(field), "");
+        let answer = client.report_daily(ask).await;
+        answer.refuses(reason, field, "");
     }
-    let at = |seconds| Some(Timestamp { seconds, nanos: 0 });
+    let at = |seconds, nanos| Some(Timestamp { seconds, nanos });
     for (from, to, field) in [
-        (at(2), at(2), "to"),
-        (at(3), at(2), "to"),
-        (at(i64::MAX), None, "from"),
-        (
-            None,
-            Some(Timestamp {
-                seconds: 1,
-                nanos: -1,
-            }),
-            "to",
-        ),
+        (at(2, 0), at(2, 0), "to"),
+        (at(3, 0), at(2, 0), "to"),
+        (at(i64::MAX, 0), None, "from"),
+        (None, at(1, -1), "to"),
     ] {
         let ask = ReportOverQuotaRequest { from, to };
-        let error = client.report_over_quota(ask).await.expect_err(field);
-        expect(&error, InvalidField, Some(field), "");
+        let answer = client.report_over_quota(ask).await;
+        answer.refuses(InvalidField, field, "");
     }
     for program in ["", "soap", "NO PROGRAM!"] {
         let ask = GetShadowCountsRequest {
             program: program.to_owned(),
         };
-        let error = client.get_shadow_counts(ask).await.expect_err(program);
-        expect(&error, UnknownProgram, Some("program"), "");
+        let answer = client.get_shadow_counts(ask).await;
+        answer.refuses(UnknownProgram, "program", "");
     }
 }

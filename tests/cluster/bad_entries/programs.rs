@@ -13,7 +13,11 @@ use quorate_proto::{
 };
 
 use super::admin::operator;
-use crate::wire::expect;
+use crate::{
+    checks::Text as _,
+    commands::{Commands as _, path_in},
+    wire::expect,
+};
 
 type Spoil = fn(&mut Program);
 
@@ -29,8 +33,30 @@ fn another(program: &mut Program, spoil: impl FnOnce(&mut RuleVersion)) {
     program.rules.push(rule);
 }
 
-/// Invalid new programs, with the field and a part of the error.
-const INVALID: [(Spoil, &str, &str); 24] = [
+fn dates(first: &str, last: &str) -> Option<Window> {
+    let (first, last) = (first.to_owned(), last.to_owned());
+    Some(Window::FixedDates(FixedDates { first, last }))
+}
+
+fn rotation(weekday: u32, digit: u32) -> Option<Rotation> {
+    let digits = vec![digit];
+    Some(Rotation {
+        digit: 1,
+        days: vec![RotationDay { weekday, digits }],
+        ..Default::default()
+    })
+}
+
+fn soap() -> Product {
+    Product {
+        id: "soap".to_owned(),
+        name: "Soap".to_owned(),
+        ..Default::default()
+    }
+}
+
+/// New programs with an invalid field, with that field and a part of the error.
+const INVALID_FIELDS: [(Spoil, &str, &str); 11] = [
     (
         |it| it.id_schemes.clear(),
         "program.id_schemes",
@@ -41,15 +67,6 @@ const INVALID: [(Spoil, &str, &str); 24] = [
         |it| it.id = "NO PROGRAM!".to_owned(),
         "program.id",
         "character",
-    ),
-    (|it| it.rules.clear(), "program", "1 to 64"),
-    (
-        |it| {
-            let rule = it.rules[0].clone();
-            it.rules = vec![rule; 65];
-        },
-        "program",
-        "1 to 64",
     ),
     (|it| rule(it).id.clear(), "program.rules[0].id", "empty"),
     (
@@ -63,52 +80,9 @@ const INVALID: [(Spoil, &str, &str); 24] = [
         "two digits",
     ),
     (
-        |it| it.time_zone = "Asia/Nowhere".to_owned(),
-        "program",
-        "time zone",
-    ),
-    (|it| rule(it).limit = 0, "program", "limit"),
-    (|it| rule(it).limit = u32::MAX, "program", "limit"),
-    (
-        |it| rule(it).sale_quantity_max = 0,
-        "program",
-        "largest sale",
-    ),
-    (
-        |it| rule(it).window = Some(Window::RollingDays(RollingDays { days: 32 })),
-        "program",
-        "window",
-    ),
-    (
-        |it| {
-            rule(it).window = Some(Window::FixedDates(FixedDates {
-                first: "2020-03-08".to_owned(),
-                last: "2020-03-06".to_owned(),
-            }));
-        },
-        "program",
-        "window",
-    ),
-    (
-        |it| {
-            rule(it).window = Some(Window::FixedDates(FixedDates {
-                first: "soon".to_owned(),
-                last: "later".to_owned(),
-            }));
-        },
+        |it| rule(it).window = dates("soon", "later"),
         "program.rules[0].window",
         "date",
-    ),
-    (|it| rule(it).effective_from_ms = -1, "program", "calendar"),
-    (
-        |it| another(it, |rule| rule.id = "first".to_owned()),
-        "program",
-        "twice",
-    ),
-    (
-        |it| another(it, |rule| rule.effective_from_ms -= 2000),
-        "program",
-        "another",
     ),
     (
         |it| rule(it).state = 7,
@@ -116,55 +90,53 @@ const INVALID: [(Spoil, &str, &str); 24] = [
         "active, shadow or withdrawn",
     ),
     (
-        |it| {
-            rule(it).rotation = Some(Rotation {
-                digit: 1,
-                days: vec![RotationDay {
-                    weekday: 8,
-                    digits: vec![1],
-                }],
-                holidays_open: false,
-                ..Default::default()
-            });
-        },
+        |it| rule(it).rotation = rotation(8, 1),
         "program.rules[0].rotation.days",
         "weekday",
     ),
     (
-        |it| {
-            rule(it).rotation = Some(Rotation {
-                digit: 1,
-                days: vec![RotationDay {
-                    weekday: 1,
-                    digits: vec![10],
-                }],
-                holidays_open: false,
-                ..Default::default()
-            });
-        },
+        |it| rule(it).rotation = rotation(1, 10),
         "program.rules[0].rotation.days",
         "digit",
-    ),
-    (
-        |it| {
-            let soap = Product {
-                id: "soap".to_owned(),
-                name: "Soap".to_owned(),
-                ..Default::default()
-            };
-            it.products = vec![soap.clone(), soap];
-        },
-        "program",
-        "soap is listed twice",
     ),
     (
         |it| it.holidays = vec!["2020-02-30".to_owned()],
         "program.holidays",
         "date",
     ),
+];
+
+/// New programs that are invalid as a whole, with a part of the error.
+const INVALID: [(Spoil, &str); 13] = [
+    (|it| it.rules.clear(), "1 to 64"),
+    (|it| it.rules = vec![it.rules[0].clone(); 65], "1 to 64"),
+    (|it| it.time_zone = "Asia/Nowhere".to_owned(), "time zone"),
+    (|it| rule(it).limit = 0, "limit"),
+    (|it| rule(it).limit = u32::MAX, "limit"),
+    (|it| rule(it).sale_quantity_max = 0, "largest sale"),
+    (
+        |it| rule(it).window = Some(Window::RollingDays(RollingDays { days: 32 })),
+        "window",
+    ),
+    (
+        |it| rule(it).window = dates("2020-03-08", "2020-03-06"),
+        "window",
+    ),
+    (|it| rule(it).effective_from_ms = -1, "calendar"),
+    (
+        |it| another(it, |rule| rule.id = "first".to_owned()),
+        "twice",
+    ),
+    (
+        |it| another(it, |rule| rule.effective_from_ms -= 2000),
+        "another",
+    ),
+    (
+        |it| it.products = vec![soap(), soap()],
+        "soap is listed twice",
+    ),
     (
         |it| it.holidays = vec!["2020-05-05".to_owned(); 2],
-        "program",
         "2020-05-05 is listed twice",
     ),
 ];
@@ -176,13 +148,7 @@ const INVALID_CHANGES: [(Spoil, &str); 5] = [
         "time zone of a program cannot change",
     ),
     (
-        |it| {
-            it.products = vec![Product {
-                id: "soap".to_owned(),
-                name: "Soap".to_owned(),
-                ..Default::default()
-            }];
-        },
+        |it| it.products = vec![soap()],
         "first product of a program cannot change",
     ),
     (
@@ -204,19 +170,18 @@ pub(crate) async fn invalid_programs(cluster: &Cluster) -> anyhow::Result<()> {
     let put = |program, expected_version| PutProgramRequest {
         program,
         expected_version,
-        immediate: false,
+        ..PutProgramRequest::default()
     };
     let mut refused = async |request: PutProgramRequest, field: &str, words: &str| {
         let shown = format!("{request:?}");
         let error = client.put_program(request).await;
         let error = error.err().with_context(|| shown)?;
         expect(&error, InvalidField, Some(field), "");
-        let said = error.message().to_owned();
-        ensure!(said.contains(words), "{said:?} does not say {words:?}");
-        anyhow::Ok(())
+        error.message().says(words).map(drop)
     };
     refused(put(None, 0), "program", "required").await?;
-    for (spoil, field, words) in INVALID {
+    let as_a_whole = INVALID.map(|(spoil, words)| (spoil, "program", words));
+    for (spoil, field, words) in INVALID_FIELDS.into_iter().chain(as_a_whole) {
         let mut program = Program {
             id: "fresh".to_owned(),
             time_zone: "Asia/Seoul".to_owned(),
@@ -290,9 +255,7 @@ const FILE_ERRORS: [(&str, &str, &str); 15] = [
 pub(crate) fn wrong_files(cluster: &Cluster) -> anyhow::Result<()> {
     let sample = concat!(env!("CARGO_MANIFEST_DIR"), "/deploy/config/program.yaml");
     let sample = fs::read_to_string(sample)?;
-    let cli = cluster.cli();
-    let file = cluster.path("faulty.yaml");
-    let path = file.to_string_lossy().into_owned();
+    let path = path_in(cluster, "faulty.yaml");
     let mut texts = vec![
         (String::new(), "faulty.yaml"),
         ("- a\n- b\n".to_owned(), "faulty.yaml"),
@@ -307,21 +270,14 @@ pub(crate) fn wrong_files(cluster: &Cluster) -> anyhow::Result<()> {
         texts.push((faulty, words));
     }
     for (text, words) in texts {
-        fs::write(&file, &text)?;
-        let said = cli.error(2, &["admin", "program", "validate", &path])?;
-        for part in [words, "faulty.yaml"] {
-            ensure!(said.contains(part), "{said:?} does not say {part:?}");
-        }
+        fs::write(&path, &text)?;
+        let said = cluster.refusal(&format!("admin program validate {path}"))?;
+        said.says(words)?.says("faulty.yaml")?;
     }
     // An invalid file is not sent either.
-    let said = cli.error(2, &["admin", "program", "apply", &path])?;
-    ensure!(said.contains("faulty.yaml"), "{said}");
-    fs::write(&file, [0xff, 0xfe, 0x00])?;
-    let said = cli.error(2, &["admin", "program", "validate", &path])?;
-    ensure!(said.contains("faulty.yaml"), "{said}");
-    let missing = cluster.path("missing.yaml");
-    let missing = missing.to_string_lossy().into_owned();
-    let said = cli.error(2, &["admin", "program", "validate", &missing])?;
-    ensure!(said.contains("cannot read"), "{said}");
-    Ok(())
+    cluster.refuses(&format!("admin program apply {path}"), "faulty.yaml")?;
+    fs::write(&path, [0xff, 0xfe, 0x00])?;
+    cluster.refuses(&format!("admin program validate {path}"), "faulty.yaml")?;
+    let missing = path_in(cluster, "missing.yaml");
+    cluster.refuses(&format!("admin program validate {missing}"), "cannot read")
 }

@@ -4,33 +4,22 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use quorate_harness::cluster::{Cluster, SITES};
-use serde_json::Value;
+use serde_json::{Value, json};
+
+use crate::{
+    checks::{Fields as _, eventually},
+    public::get,
+};
 
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
-const LOOK_INTERVAL: Duration = Duration::from_millis(20);
 
 pub(crate) async fn wrong_parameters(cluster: &Cluster) -> anyhow::Result<()> {
-    await_shown(cluster).await?;
+    let all = json!({"complete": true, "total": SITES.len()});
+    let lists_all = async || get(cluster, "/v1/sites").await?.has(all.clone());
+    eventually(&cluster.env, lists_all).await?;
     strict(cluster).await?;
     not_there(cluster).await?;
     forgiving(cluster).await
-}
-
-/// Waits until the public listener knows every site.
-async fn await_shown(cluster: &Cluster) -> anyhow::Result<()> {
-    let deadline = cluster.env.monotonic() + ANSWER_TIME_MAX;
-    loop {
-        let answer = cluster.public(1).get("/v1/sites", ANSWER_TIME_MAX).await?;
-        let body: Value = serde_json::from_slice(&answer.body)?;
-        if body["complete"] == true && body["total"] == SITES.len() {
-            return Ok(());
-        }
-        ensure!(
-            cluster.env.monotonic() < deadline,
-            "sites are missing: {body}"
-        );
-        cluster.env.sleep(LOOK_INTERVAL).await;
-    }
 }
 
 /// Expects a problem with this status and parameter.
@@ -134,16 +123,13 @@ async fn forgiving(cluster: &Cluster) -> anyhow::Result<()> {
         "/corona19-masks/v1/stores/json?page=x&unknown=1&page=2",
         "/corona19-masks/v1/sales/json?page=x&perPage=-1",
     ] {
-        let answer = cluster.public(1).get(path, ANSWER_TIME_MAX).await?;
-        ensure!(answer.status == 200, "{path}: {}", answer.status);
-        let body: Value = serde_json::from_slice(&answer.body)?;
+        let body = get(cluster, path).await?;
         ensure!(body["count"].is_u64(), "{path}: {body}");
     }
     // Values out of range are clamped.
     let path = "/corona19-masks/v1/sales/json?page=-7&perPage=1";
-    let answer = cluster.public(1).get(path, ANSWER_TIME_MAX).await?;
-    let body: Value = serde_json::from_slice(&answer.body)?;
-    ensure!(body["page"] == "1", "{body}");
+    let body = get(cluster, path).await?;
+    body.has(json!({"page": "1"}))?;
     let rows = body["sales"].as_array().map_or(0, Vec::len);
     ensure!(rows == SITES.len(), "{body}");
     Ok(())

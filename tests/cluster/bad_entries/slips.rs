@@ -14,14 +14,14 @@ use quorate_proto::{
     slip::signed_bytes,
     status::ErrorReason,
     v1::{
-        ListSalesRequest, Slip, SlipOutcome, SlipRejection, UploadSlipsRequest,
-        UploadSlipsResponse, slips_client::SlipsClient,
+        Slip, SlipOutcome, SlipRejection, UploadSlipsRequest, UploadSlipsResponse,
+        slips_client::SlipsClient,
     },
 };
 use tonic::Request;
 
 use super::NO_ID;
-use crate::wire::{Raw, citizen, expect};
+use crate::wire::{Answer as _, Raw};
 
 const DAY_MS: i64 = 86_400_000;
 const MINUTE_MS: i64 = 60_000;
@@ -62,14 +62,13 @@ impl<'a> Writer<'a> {
             sequence: self.sequence,
             request_id: request_id.to_string(),
             program: RATION.to_owned(),
-            product: String::new(),
+
             quantity: 1,
             sold_at: Some(at(self.now_ms - MINUTE_MS)),
-            proxy_ground: String::new(),
+
             sealing_key_id: self.sealing.id().to_owned(),
             sealed_citizen: sealed.into(),
-            signature: Vec::new().into(),
-            answered_at: None,
+
             ..Default::default()
         };
         spoil(&mut slip);
@@ -121,86 +120,45 @@ fn wrong_ones(writer: &mut Writer<'_>) -> anyhow::Result<Vec<(Slip, SlipRejectio
     let number = citizens::number(CITIZEN);
     let other_key = writer.sealing.id().chars().rev().collect::<String>();
     let stolen = writer.write(&number, |_| {})?.sealed_citizen;
-    type Spoil = Box<dyn FnOnce(&mut Slip)>;
+    let sold = |ms| move |slip: &mut Slip| slip.sold_at = Some(at(ms));
+    let at_the_end_of_time =
+        |slip: &mut Slip| slip.sold_at.get_or_insert_default().seconds = i64::MAX;
+    type Spoil<'s> = &'s dyn Fn(&mut Slip);
     let spoils: [(Why, Spoil); 21] = [
-        (
-            Why::TooOld,
-            Box::new(move |slip| slip.sold_at = Some(at(now_ms - 35 * DAY_MS - MINUTE_MS))),
-        ),
-        (
-            Why::TooOld,
-            Box::new(|slip| slip.sold_at = Some(at(-DAY_MS))),
-        ),
-        (
-            Why::InTheFuture,
-            Box::new(move |slip| slip.sold_at = Some(at(now_ms + 20 * MINUTE_MS))),
-        ),
-        (
-            Why::ForeignDevice,
-            Box::new(|slip| slip.site_code = SITES[1].to_owned()),
-        ),
-        (
-            Why::ForeignDevice,
-            Box::new(|slip| slip.device_id = "no-such-till".to_owned()),
-        ),
-        (
-            Why::UnreadableId,
-            Box::new(move |slip| slip.sealing_key_id = other_key),
-        ),
-        (
-            Why::UnreadableId,
-            Box::new(|slip| slip.sealed_citizen = vec![7; 80].into()),
-        ),
-        (
-            Why::UnreadableId,
-            Box::new(|slip| slip.sealed_citizen.clear()),
-        ),
+        (Why::TooOld, &sold(now_ms - 35 * DAY_MS - MINUTE_MS)),
+        (Why::TooOld, &sold(-DAY_MS)),
+        (Why::InTheFuture, &sold(now_ms + 20 * MINUTE_MS)),
+        (Why::ForeignDevice, &|slip| slip.site_code = SITES[1].into()),
+        (Why::ForeignDevice, &|slip| {
+            slip.device_id = "no-till".into()
+        }),
+        (Why::UnreadableId, &|slip| {
+            slip.sealing_key_id = other_key.clone()
+        }),
+        (Why::UnreadableId, &|slip| {
+            slip.sealed_citizen = vec![7; 80].into()
+        }),
+        (Why::UnreadableId, &|slip| slip.sealed_citizen.clear()),
         // An ID sealed for another slip.
-        (
-            Why::UnreadableId,
-            Box::new(move |slip| slip.sealed_citizen = stolen),
-        ),
-        (
-            Why::UnknownProgram,
-            Box::new(|slip| slip.program = "soap".to_owned()),
-        ),
-        (
-            Why::UnknownProgram,
-            Box::new(|slip| slip.program = "NO PROGRAM!".to_owned()),
-        ),
-        (Why::UnknownProgram, Box::new(|slip| slip.program.clear())),
-        (
-            Why::UnknownProduct,
-            Box::new(|slip| slip.product = "soap".to_owned()),
-        ),
-        (
-            Why::UnknownProduct,
-            Box::new(|slip| slip.product = "NO PRODUCT!".to_owned()),
-        ),
-        (Why::InvalidQuantity, Box::new(|slip| slip.quantity = 0)),
-        (Why::Malformed, Box::new(|slip| slip.sold_at = None)),
-        (
-            Why::Malformed,
-            Box::new(|slip| slip.request_id = "17".to_owned()),
-        ),
-        (
-            Why::Malformed,
-            Box::new(|slip| slip.site_code = "no site!".to_owned()),
-        ),
-        (Why::Malformed, Box::new(|slip| slip.device_id.clear())),
-        (
-            Why::Malformed,
-            Box::new(|slip| slip.proxy_ground = "MY AUNT".to_owned()),
-        ),
-        (
-            Why::Malformed,
-            Box::new(|slip| {
-                slip.sold_at = Some(prost_types::Timestamp {
-                    seconds: i64::MAX,
-                    nanos: 0,
-                });
-            }),
-        ),
+        (Why::UnreadableId, &|slip| {
+            slip.sealed_citizen = stolen.clone()
+        }),
+        (Why::UnknownProgram, &|slip| slip.program = "soap".into()),
+        (Why::UnknownProgram, &|slip| {
+            slip.program = "NO PROGRAM!".into()
+        }),
+        (Why::UnknownProgram, &|slip| slip.program.clear()),
+        (Why::UnknownProduct, &|slip| slip.product = "soap".into()),
+        (Why::UnknownProduct, &|slip| {
+            slip.product = "NO PRODUCT!".into()
+        }),
+        (Why::InvalidQuantity, &|slip| slip.quantity = 0),
+        (Why::Malformed, &|slip| slip.sold_at = None),
+        (Why::Malformed, &|slip| slip.request_id = "17".into()),
+        (Why::Malformed, &|slip| slip.site_code = "no site!".into()),
+        (Why::Malformed, &|slip| slip.device_id.clear()),
+        (Why::Malformed, &|slip| slip.proxy_ground = "MY AUNT".into()),
+        (Why::Malformed, &at_the_end_of_time),
     ];
     let mut wrong = Vec::new();
     for (why, spoil) in spoils {
@@ -232,17 +190,6 @@ fn expect_rejected(answer: &UploadSlipsResponse, why: SlipRejection) -> anyhow::
     let echoed = ids.iter().any(|id| printed.contains(id));
     ensure!(!echoed, "an ID is echoed: {printed}");
     Ok(())
-}
-
-async fn sold_to(raw: &Raw, person: u64) -> anyhow::Result<Vec<u32>> {
-    let list = ListSalesRequest {
-        citizen: Some(citizen(&citizens::number(person))),
-        program: RATION.to_owned(),
-        for_paper_list: false,
-    };
-    let sales = raw.ration().list_sales(raw.request(list)).await?;
-    let sales = sales.into_inner().purchases;
-    Ok(sales.iter().map(|sale| sale.quantity).collect())
 }
 
 pub(crate) async fn wrong_slips_among_good_ones(
@@ -285,22 +232,20 @@ pub(crate) async fn wrong_slips_among_good_ones(
     let answer = answers.get(&1_000_000).context("not answered")?;
     expect_rejected(answer, SlipRejection::RequestIdConflict)?;
 
-    let recorded = sold_to(raw, CITIZEN).await?;
+    let recorded = raw.bought(CITIZEN).await?;
     ensure!(
         recorded.is_empty(),
         "an invalid slip was recorded: {recorded:?}"
     );
     for person in (CITIZEN + 1..).take(good.len()) {
-        let sold = sold_to(raw, person).await?;
+        let sold = raw.bought(person).await?;
         ensure!(sold == [1], "{sold:?}");
     }
 
     let stream = Request::new(futures_util::stream::iter([]));
-    let error = SlipsClient::new(raw.channel.clone())
-        .upload_slips(stream)
-        .await;
-    let error = error.err().context("no token")?;
-    expect(&error, ErrorReason::SessionMissing, None, "");
+    let mut client = SlipsClient::new(raw.channel.clone());
+    let answer = client.upload_slips(stream).await;
+    answer.refuses(ErrorReason::SessionMissing, "", "");
     Ok(())
 }
 
@@ -319,7 +264,7 @@ pub(crate) async fn huge_quantities(raw: &Raw, cluster: &Cluster) -> anyhow::Res
             ensure!(kept, "{answer:?}");
         }
     }
-    let sold = sold_to(raw, GREEDY).await?;
+    let sold = raw.bought(GREEDY).await?;
     ensure!(sold == [u32::MAX; 3], "{sold:?}");
     Ok(())
 }

@@ -4,7 +4,7 @@ use anyhow::{Context as _, ensure};
 use quorate_harness::cluster::Cluster;
 use quorate_proto::{
     status::ErrorReason::{
-        self, InvalidField, InvalidQuantity, InvalidRequestId, RequestIdConflict, SessionInvalid,
+        InvalidField, InvalidQuantity, InvalidRequestId, RequestIdConflict, SessionInvalid,
         SessionMissing,
     },
     v1::{
@@ -13,10 +13,12 @@ use quorate_proto::{
         stock_client::StockClient,
     },
 };
-use tonic::{Request, transport::Channel};
+use tonic::transport::Channel;
 
-use super::new_id;
-use crate::wire::{Raw, expect};
+use crate::{
+    setup::yesterday,
+    wire::{Answer as _, Raw, new_id},
+};
 
 /// One more than the maximum.
 const TOO_MANY: u32 = 1_000_001;
@@ -34,7 +36,7 @@ async fn found(raw: &Raw) -> anyhow::Result<quorate_proto::v1::GetStockResponse>
 fn received(cluster: &Cluster, quantity: u32) -> ReceiveStockRequest {
     ReceiveStockRequest {
         request_id: new_id(cluster),
-        product: String::new(),
+
         quantity,
         ..Default::default()
     }
@@ -43,7 +45,7 @@ fn received(cluster: &Cluster, quantity: u32) -> ReceiveStockRequest {
 fn adjusted(cluster: &Cluster, delta: i32, reason: i32, note: &str) -> AdjustStockRequest {
     AdjustStockRequest {
         request_id: new_id(cluster),
-        product: String::new(),
+
         delta,
         reason,
         note: note.to_owned(),
@@ -55,8 +57,8 @@ pub(crate) async fn wrong_changes(raw: &Raw, cluster: &Cluster) -> anyhow::Resul
     let mut client = client(raw);
     for quantity in [0, TOO_MANY, u32::MAX] {
         let request = raw.request(received(cluster, quantity));
-        let error = client.receive_stock(request).await.expect_err("a quantity");
-        expect(&error, InvalidQuantity, Some("quantity"), "");
+        let answer = client.receive_stock(request).await;
+        answer.refuses(InvalidQuantity, "quantity", "");
     }
     for (request_id, product, reason, field) in [
         ("", "", InvalidRequestId, "request_id"),
@@ -76,16 +78,14 @@ pub(crate) async fn wrong_changes(raw: &Raw, cluster: &Cluster) -> anyhow::Resul
             quantity: 1,
             ..Default::default()
         };
-        let error = client.receive_stock(raw.request(message)).await;
-        let error = error.expect_err("a request id or a product");
-        expect(&error, reason, Some(field), product);
+        let answer = client.receive_stock(raw.request(message)).await;
+        answer.refuses(reason, field, product);
         let message = StopSalesRequest {
             request_id: request_id.to_owned(),
             product: product.to_owned(),
         };
-        let error = client.stop_sales(raw.request(message)).await;
-        let error = error.expect_err("a request id or a product");
-        expect(&error, reason, Some(field), product);
+        let answer = client.stop_sales(raw.request(message)).await;
+        answer.refuses(reason, field, product);
     }
 
     let counted = AdjustmentReason::Counted.into();
@@ -104,21 +104,18 @@ pub(crate) async fn wrong_changes(raw: &Raw, cluster: &Cluster) -> anyhow::Resul
         (1, counted, "two\nlines", "note"),
     ] {
         let request = raw.request(adjusted(cluster, delta, why, note));
-        let error = client
-            .adjust_stock(request)
-            .await
-            .expect_err("an adjustment");
-        expect(&error, InvalidField, Some(field), note.trim());
+        let answer = client.adjust_stock(request).await;
+        answer.refuses(InvalidField, field, note.trim());
     }
     for held in [TOO_MANY, u32::MAX] {
         let message = SetHeldRequest {
             request_id: new_id(cluster),
-            product: String::new(),
+
             held,
             ..Default::default()
         };
-        let error = client.set_held(raw.request(message)).await;
-        expect(&error.expect_err("held"), InvalidField, Some("held"), "");
+        let answer = client.set_held(raw.request(message)).await;
+        answer.refuses(InvalidField, "held", "");
     }
     // 67 letters of three bytes each.
     let korean = "번".repeat(67);
@@ -127,9 +124,8 @@ pub(crate) async fn wrong_changes(raw: &Raw, cluster: &Cluster) -> anyhow::Resul
             request_id: new_id(cluster),
             notice: notice.to_owned(),
         };
-        let error = client.set_notice(raw.request(message)).await;
-        let error = error.expect_err("a notice");
-        expect(&error, InvalidField, Some("notice"), notice);
+        let answer = client.set_notice(raw.request(message)).await;
+        answer.refuses(InvalidField, "notice", notice);
     }
 
     let stock = found(raw).await?;
@@ -155,35 +151,20 @@ async fn request_ids_used_again(raw: &Raw, cluster: &Cluster) -> anyhow::Result<
         quantity: GOODS + 1,
         ..first.clone()
     };
-    let error = client.receive_stock(raw.request(other)).await;
-    expect(
-        &error.expect_err("other content"),
-        RequestIdConflict,
-        None,
-        "",
-    );
+    let answer = client.receive_stock(raw.request(other)).await;
+    answer.refuses(RequestIdConflict, "", "");
     let another_kind = AdjustStockRequest {
         request_id: first.request_id.clone(),
         ..adjusted(cluster, 5, AdjustmentReason::Counted.into(), "")
     };
-    let error = client.adjust_stock(raw.request(another_kind)).await;
-    expect(
-        &error.expect_err("another change"),
-        RequestIdConflict,
-        None,
-        "",
-    );
+    let answer = client.adjust_stock(raw.request(another_kind)).await;
+    answer.refuses(RequestIdConflict, "", "");
     let notice = SetNoticeRequest {
         request_id: first.request_id,
         notice: "tickets from 08:30".to_owned(),
     };
-    let error = client.set_notice(raw.request(notice)).await;
-    expect(
-        &error.expect_err("another change"),
-        RequestIdConflict,
-        None,
-        "",
-    );
+    let answer = client.set_notice(raw.request(notice)).await;
+    answer.refuses(RequestIdConflict, "", "");
 
     let stock = found(raw).await?;
     let product = stock.products.first().context("a product")?;
@@ -196,28 +177,17 @@ async fn request_ids_used_again(raw: &Raw, cluster: &Cluster) -> anyhow::Result<
 
 async fn without_a_session(raw: &Raw, cluster: &Cluster) {
     let mut client = client(raw);
-    let error = client
-        .receive_stock(Request::new(received(cluster, 1)))
-        .await
-        .expect_err("no token");
-    expect(&error, SessionMissing, None, "");
-    let error = client.get_stock(Request::new(GetStockRequest {})).await;
-    expect(&error.expect_err("no token"), SessionMissing, None, "");
+    let answer = client.receive_stock(received(cluster, 1)).await;
+    answer.refuses(SessionMissing, "", "");
+    let answer = client.get_stock(GetStockRequest {}).await;
+    answer.refuses(SessionMissing, "", "");
     let list = ListSiteSalesRequest::default();
-    let error = client.list_site_sales(Request::new(list)).await;
-    expect(&error.expect_err("no token"), SessionMissing, None, "");
-    let foreign = Raw {
-        channel: raw.channel.clone(),
-        token: raw.token.chars().rev().collect(),
-    };
+    let answer = client.list_site_sales(list).await;
+    answer.refuses(SessionMissing, "", "");
+    let foreign = raw.with_token(&String::from_iter(raw.token.chars().rev()));
     let request = foreign.request(received(cluster, 1));
-    let error = client.receive_stock(request).await;
-    expect(
-        &error.expect_err("a foreign token"),
-        SessionInvalid,
-        None,
-        &foreign.token,
-    );
+    let answer = client.receive_stock(request).await;
+    answer.refuses(SessionInvalid, "", &foreign.token);
 }
 
 pub(crate) async fn wrong_dates(raw: &Raw, cluster: &Cluster) -> anyhow::Result<()> {
@@ -226,15 +196,10 @@ pub(crate) async fn wrong_dates(raw: &Raw, cluster: &Cluster) -> anyhow::Result<
             date: date.to_owned(),
             program: String::new(),
         };
-        let mut sales = client(raw)
-            .list_site_sales(raw.request(list))
-            .await?
-            .into_inner();
-        sales.message().await
+        let sales = client(raw).list_site_sales(raw.request(list)).await?;
+        sales.into_inner().message().await
     };
-    let zone = jiff::tz::TimeZone::get("Asia/Seoul").context("the program's zone")?;
-    let now = jiff::Timestamp::from_millisecond(cluster.env.unix_ms())?;
-    let today = now.to_zoned_datetime(zone).date();
+    let today = yesterday(cluster)?.tomorrow()?;
     // Two days from the retained ones: the test may run over midnight.
     let gone = today.checked_sub(jiff::Span::new().days(3))?.to_string();
     let to_come = today.checked_add(jiff::Span::new().days(3))?.to_string();
@@ -247,9 +212,8 @@ pub(crate) async fn wrong_dates(raw: &Raw, cluster: &Cluster) -> anyhow::Result<
         "today",
         "-9999-01-01",
     ] {
-        let reason: ErrorReason = InvalidField;
-        let error = ask(date).await.expect_err(date);
-        expect(&error, reason, Some("date"), "");
+        let answer = ask(date).await;
+        answer.refuses(InvalidField, "date", "");
     }
     for date in [String::new(), today.yesterday()?.to_string()] {
         ask(&date).await?;

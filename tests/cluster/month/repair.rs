@@ -11,11 +11,14 @@ use std::{fs, path::Path, time::Duration};
 use anyhow::{Context as _, Result, ensure};
 use quorate_harness::{archive::Archive, cluster::Cluster, shelves::drained};
 use quorate_link::CLOCK_SPEED_MAX;
-use quorate_proto::admin::GetStatusResponse;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::{PAUSE, read_feed, reader_of, run, station::Station};
-use crate::station::rows;
+use super::{PAUSE, read_feed, station::Station};
+use crate::{
+    checks::{Fields as _, until},
+    commands::{Commands as _, feed_reader},
+    station::rows,
+};
 
 /// It is repaired from a replica that was down. The other shard is repaired from a backup with all sales.
 pub(super) const SHARD_BEHIND: u32 = 1;
@@ -38,9 +41,7 @@ pub(super) async fn slow_successor(old: &mut Cluster) -> Result<Cluster> {
     archive.create(old)?;
     let mut new = old.successor(2).await?;
     // The clock is fixed when a cluster is founded, so it is founded again.
-    for process in new.gateways.iter_mut().chain(&mut new.nodes) {
-        process.kill();
-    }
+    new.kill_all();
     (1..=3).try_for_each(|node| new.wipe(node))?;
     let (file, now_ms) = (new.path("cluster.toml"), new.env.unix_ms());
     let mut lines = Vec::new();
@@ -85,7 +86,7 @@ pub(super) async fn lose_sales(
         drained(cluster).await?;
         env.sleep(ROUND_PAUSE).await;
     }
-    read_feed(&reader_of(cluster)?, feed)?;
+    read_feed(&feed_reader(cluster)?, feed)?;
     let archive = Archive::new(cluster)?;
     archive.create(cluster)?;
     for node in LOST_NODES {
@@ -96,32 +97,20 @@ pub(super) async fn lose_sales(
     for node in &mut cluster.nodes {
         node.start(&[])?;
     }
-    let is_noticed = async |_: &GetStatusResponse| {
-        let plan = run(&cli, 0, "admin shard repair --dry-run").unwrap_or_default();
-        rows(&plan["shards"])
-            .filter(|it| it["shard"] != 0 && it["source_node"] == SURVIVOR)
-            .count()
-            == 2
+    let is_noticed = || {
+        let plan = cli.ok("admin shard repair --dry-run").unwrap_or_default();
+        let is_survivors = |it: &&Value| it["shard"] != 0 && it["source_node"] == SURVIVOR;
+        rows(&plan["shards"]).filter(is_survivors).count() == 2
     };
-    cluster
-        .await_status("one node has the shards", is_noticed)
-        .await?;
+    until(&env, "one node has the shards", is_noticed).await?;
 
-    run(
-        &cli,
-        0,
-        &format!("admin shard repair --yes --shard 0 --shard {SHARD_BEHIND}"),
-    )?;
-    let other = cli.run(
-        0,
-        &archive.arguments(&["admin", "shard", "repair", "--yes", "--from"]),
-    )?;
-    ensure!(
-        rows(&other["shards"])
-            .map(|it| &it["source"])
-            .eq(["SOURCE_ARCHIVE"]),
-        "{other}"
-    );
+    cli.ok(&format!(
+        "admin shard repair --yes --shard 0 --shard {SHARD_BEHIND}"
+    ))?;
+    let from_archive = archive.arguments(&["admin", "shard", "repair", "--yes", "--from"]);
+    let other = cli.run(0, &from_archive)?;
+    let sources = rows(&other["shards"]).map(|shard| &shard["source"]);
+    ensure!(sources.eq(["SOURCE_ARCHIVE"]), "{other}");
     cluster.await_whole().await?;
     drained(cluster).await?;
 
@@ -130,8 +119,7 @@ pub(super) async fn lose_sales(
         .as_str()
         .context("the repair has left no difference")?;
     let confirmed = accept(cluster, &["--confirm", code, "--reason", "repair"]).await?;
-    ensure!(confirmed["accepted"] == true, "{confirmed}");
-    Ok(())
+    confirmed.has(json!({"accepted": true}))
 }
 
 /// Runs `admin stock accept`. It asks to be run again if its checkpoints are 50 s apart, which is 167 ms on this clock.

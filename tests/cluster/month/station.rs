@@ -114,7 +114,7 @@ impl Station {
         if self.customers.is_multiple_of(41) || self.received.is_empty() {
             let (id, litres) = (self.terminal.new_request_id(), litres(DELIVERY_ML)?);
             self.terminal
-                .receive_decimal_stock(id, product.parse()?, litres, TIME_LIMIT)
+                .receive_stock(id, product.parse()?, litres, TIME_LIMIT)
                 .await?;
             self.received.push(product);
         }

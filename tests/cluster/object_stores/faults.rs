@@ -7,7 +7,7 @@ use std::{
 };
 
 use anyhow::{Context as _, ensure};
-use quorate_harness::{cli::Cli, cluster::ClusterOptions, with_cluster};
+use quorate_harness::{cli::Cli, with_cluster};
 
 use super::{Machine, place};
 use crate::{
@@ -16,6 +16,8 @@ use crate::{
         BucketServer,
         front::{Fault, Front},
     },
+    checks::Text as _,
+    setup::with_shards,
 };
 
 const UPLOAD: [&str; 2] = ["PUT ", "/data/"];
@@ -25,11 +27,7 @@ const DELETION: [&str; 2] = ["POST ", "delete"];
 
 #[test]
 fn a_request_that_hangs_is_repeated_and_a_cold_file_is_uploaded_again() {
-    let options = ClusterOptions {
-        shards: 2,
-        ..ClusterOptions::new(PROGRAM)
-    };
-    with_cluster(options, async |cluster| {
+    with_cluster(with_shards(2), async |cluster| {
         let store = BucketServer::start()?;
         let front = Front::start(store.address)?;
         let mut machine = Machine::behind(&front)?;
@@ -77,7 +75,7 @@ fn a_store_that_is_always_slow_is_used() -> anyhow::Result<()> {
     store.put(manifest, &vec![0; 640 << 10])?;
     front.state().lasting = Some((["GET ", "/quorate/backups/"], Fault::Trickle(64 << 10)));
     let listed = Machine::behind(&front)?.run(0, "list", &store.url())?;
-    ensure!(listed.to_string().contains("is damaged"), "{listed}");
+    listed.says("is damaged")?;
     Ok(())
 }
 
@@ -97,6 +95,6 @@ fn a_read_that_hangs_in_a_directory_is_repeated() -> anyhow::Result<()> {
     fs::rename(machine.path("other"), &manifest)?;
     let listed: serde_json::Value = serde_json::from_slice(&list.wait_with_output()?.stdout)?;
     let error = listed[0]["error"].as_str().context("no error")?;
-    ensure!(error.contains("is damaged"), "{error}");
+    error.says("is damaged")?;
     Ok(())
 }

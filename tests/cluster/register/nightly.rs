@@ -15,10 +15,9 @@ fn the_nightly_job_writes_nothing_from_a_file_that_seems_wrong() {
         let registrar = Registrar::open(cluster.cli())?;
         let (whole, job) = (export(4), format!("--dated {LATER} --complete"));
         let first = job.replace(LATER, EARLIER);
-        let refusal = registrar.stopped(&whole, &first)?;
-        assert!(refusal.contains("whether to read `address`"), "{refusal}");
+        registrar.stops(&whole, &first, "whether to read `address`")?;
         let first = first + " --ignore-column address";
-        assert_eq!(registrar.import_with(0, &whole, &first)?["added"], 100);
+        assert_eq!(registrar.imported(&whole, &first)?["added"], 100);
 
         // A file that is made by hand has its own form, and does not replace that of the export.
         let by_hand = format!("id,class,members\n{},large,4", id(0));
@@ -36,22 +35,30 @@ fn the_nightly_job_writes_nothing_from_a_file_that_seems_wrong() {
             (&*export(48), "100 of 100 holders"),
             (&*widened, "whether to read `lapses on`"),
         ] {
-            let refusal = registrar.stopped(content, &job)?;
-            assert!(refusal.contains(cause), "{refusal}");
+            registrar.stops(content, &job, cause)?;
             assert_eq!(registrar.row(99)?, "large 4");
         }
 
         let shifted = whole.replace("\n735", "\n835");
         let refusal = registrar.stopped(&shifted, &format!("--dated {LATER}"))?;
-        assert!(
-            refusal.contains("100 IDs are new") && refusal.contains("register undo 1"),
-            "{refusal}"
-        );
+        refusal.says("100 IDs are new")?.says("register undo 1")?;
 
         registrar.import_with(2, cut, &format!("{job} --dry-run --accept hidden-rows"))?;
-        let accepted = registrar.import_with(0, cut, &format!("{job} --accept cut-off"))?;
+        let accepted = registrar.imported(cut, &format!("{job} --accept cut-off"))?;
         assert_eq!(accepted["lacking"], 4);
         sound_files_pass_without_an_option(&registrar)
+    });
+}
+
+/// A demo imports its holders as a load does.
+#[test]
+fn the_first_file_after_invented_holders_stops_at_an_unread_column() {
+    with_cluster(options(1), async |cluster| {
+        let registrar = Registrar::open(cluster.cli())?;
+        quorate_harness::scheme::give_card_keys(cluster).await?;
+        cluster.cli().exits(0, "load --program grain --count 5")?;
+        let refusal = registrar.stopped(&export(4), &format!("--dated {EARLIER}"))?;
+        refusal.says("whether to read `address`").map(drop)
     });
 }
 
@@ -75,13 +82,11 @@ fn sound_files_pass_without_an_option(registrar: &Registrar) -> Result<()> {
     let limited = renewal("2098-12-31")
         .replace(",5\n", ",4\n")
         .replace("\n73500003,", "\n73500000,large,,4\n73500003,");
-    registrar.import_with(0, &limited, &format!("{job} --allow-mass-change"))?;
+    registrar.imported(&limited, &format!("{job} --allow-mass-change"))?;
     // Every permit is renewed, three households grow, and one holder has left.
     let renewed = renewal("2099-12-31");
-    let done = registrar.import_with(0, &renewed, job)?;
-    assert_eq!(
-        (changes(&done), &done["lacking"]),
-        ([0, 147, 0, 0], &json!(1))
-    );
+    let done = registrar.imported(&renewed, job)?;
+    assert_eq!(changes(&done), [0, 147, 0, 0]);
+    assert_eq!(done["lacking"], 1);
     Ok(())
 }

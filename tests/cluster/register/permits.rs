@@ -30,15 +30,9 @@ fn a_row_keeps_its_next_permit_and_own_site_until_they_are_withdrawn() {
         let content = format!("{HEADER}{}", rows.concat());
         let done =
             registrar.import_with(2, &content, &format!("--dated {EARLIER} --skip-bad-rows"))?;
-        let refused = &done["left_out"][0];
-        assert_eq!(
-            (&refused["line"], &refused["column"]),
-            (&json!(6), &json!("own_site"))
-        );
-        assert_eq!(
-            (changes(&done), registrar.row(2)?),
-            ([2, 0, 0, 0], "none".into())
-        );
+        done["left_out"][0].has(json!({"line": 6, "column": "own_site"}))?;
+        assert_eq!(changes(&done), [2, 0, 0, 0]);
+        assert_eq!(registrar.row(2)?, "none");
         assert_eq!(registrar.additions(0)?, json!([null, 5, site]));
 
         // The next permit has begun since the date of the file.
@@ -51,7 +45,7 @@ fn a_row_keeps_its_next_permit_and_own_site_until_they_are_withdrawn() {
         // A file without these columns keeps both, and one with first days withdraws the permit that it lacks.
         let plain = format!("id,class,members,site\n{moving},large,4,X\n{grown},large,3,X\n");
         let narrow = "--dated 2020-05-03 --ignore-column site --accept missing-columns";
-        let kept = registrar.import_with(0, &plain, narrow)?;
+        let kept = registrar.imported(&plain, narrow)?;
         assert_eq!(changes(&kept), [0, 0, 2, 0]);
         let shorter = format!("{HEADER}{running}{grown},large,3,2020-05-02,,\n");
         assert_eq!(registrar.import(&shorter, "2020-05-04")?, [0, 2, 0, 0]);
@@ -64,14 +58,9 @@ fn a_row_keeps_its_next_permit_and_own_site_until_they_are_withdrawn() {
         registrar.set(0, &format!("--class large --members 3 --own-site {site}"))?;
         registrar.set(0, "--class large --members 2")?;
         assert_eq!(registrar.additions(0)?, json!([site, 5, site]));
-        let set = ["admin", "register", "set", &moving, "--program", "grain"];
-        let unknown = [
-            &set[..],
-            &["--class", "large", "--own-site", "NO-SUCH-SITE"],
-        ]
-        .concat();
-        let refusal = registrar.cli.error(2, &unknown)?;
-        ensure!(refusal.contains("no site has this code"), "{refusal}");
+        let set = format!("admin register set {moving} --program grain --class large");
+        let refusal = cluster.refusal(&format!("{set} --own-site NO-SUCH-SITE"))?;
+        refusal.says("no site has this code")?;
         registrar.set(0, "--class large --own-site= --no-next-permit")?;
         assert_eq!(registrar.additions(0)?, json!([null, null, null]));
 
@@ -87,9 +76,9 @@ fn a_row_keeps_its_next_permit_and_own_site_until_they_are_withdrawn() {
         let plan = format!("register import {plan} --program grain --dated 2020-05-05 --dry-run");
         // The gateway learns of it from the shard's feed.
         while registrar.run_with(2, &plan).is_err() && cluster.env.monotonic() < deadline {}
-        let refusal = registrar.stopped(&joining, "--dated 2020-05-05")?;
+
         let expected = "1 row is bad, the first at line 4, own_site: this site is closed";
-        ensure!(refusal.contains(expected), "{refusal}");
+        registrar.stops(&joining, "--dated 2020-05-05", expected)?;
         assert_eq!(registrar.import(&staying, "2020-05-05")?, [1, 0, 1, 0]);
         Ok(())
     });

@@ -9,7 +9,7 @@ use std::{fs, io, path::Path, time::Duration};
 
 use anyhow::{Context as _, anyhow};
 use quorate_client::{
-    Context, NationalId, RationClient, ReadError, SaleRequest, SignedSlip, Terminal,
+    Context, NationalId, Order, RationClient, ReadError, SaleRequest, SignedSlip, Terminal,
     TerminalIdentity, WriteError, block_on, new_request_id,
 };
 use quorate_link::{Env, SealingKey};
@@ -85,10 +85,10 @@ impl Online for Careless {
         self.0.sealing_key()
     }
 
-    async fn record(
+    async fn record_order(
         &self,
         request_id: RequestId,
-        sale: &SaleRequest,
+        Order { sale, .. }: &Order,
         time_limit: Duration,
     ) -> Result<RecordResponse, WriteError> {
         let request = RecordRequest {

@@ -7,20 +7,24 @@
 use std::{
     fs,
     path::Path,
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     time::{Duration, Instant},
 };
 
 use anyhow::{Context as _, ensure};
 use quorate_client::new_request_id;
-use quorate_harness::{citizens, cli::Cli, cluster, judge::judge_file};
+use quorate_harness::{citizens, cli::Cli, judge::judge_file};
 use quorate_link::Env;
 use rustix::process::{Signal, kill_process, test_kill_process};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use crate::{
     PROGRAM,
+    checks::Fields as _,
+    commands::Commands as _,
     demo::{Demo, READY_TIME_MAX, free_port_base},
+    setup::{Running, take_turn},
+    station::rows,
 };
 
 fn await_health(cli: &Cli, health: &str) -> anyhow::Result<Value> {
@@ -37,16 +41,10 @@ fn await_health(cli: &Cli, health: &str) -> anyhow::Result<Value> {
 
 fn sell_repeat_deny(cli: &Cli, citizen: &str, request: &str) -> anyhow::Result<()> {
     let check = cli.run(0, &["check", citizen, "--qty", "2"])?;
-    ensure!(
-        check["decision"] == "DECISION_GRANTED" && check["remaining"] == 2,
-        "{check}"
-    );
+    check.has(json!({"decision": "DECISION_GRANTED", "remaining": 2}))?;
     let sell = ["sell", citizen, "--qty", "2", "--request-id", request];
     let mut first = cli.run(0, &sell)?;
-    ensure!(
-        first["verdict"]["decision"] == "DECISION_GRANTED" && first["repeated_answer"] == false,
-        "{first}"
-    );
+    first.has(json!({"verdict/decision": "DECISION_GRANTED", "repeated_answer": false}))?;
     let mut again = cli.run(0, &sell)?;
     ensure!(again["repeated_answer"] == true, "{again}");
     for answer in [&mut first, &mut again] {
@@ -55,51 +53,25 @@ fn sell_repeat_deny(cli: &Cli, citizen: &str, request: &str) -> anyhow::Result<(
     }
     ensure!(first == again, "{first} is not {again}");
     let third = cli.run(3, &["sell", citizen, "--qty", "1"])?;
-    ensure!(
-        third["verdict"]["reason"] == "DENIAL_REASON_OVER_LIMIT",
-        "{third}"
-    );
+    third.has(json!({"verdict/reason": "DENIAL_REASON_OVER_LIMIT"}))?;
     ensure!(
         third["verdict"]["next_eligible_time"].is_string(),
         "no date of the next: {third}"
     );
     let history = cli.run(0, &["history", citizen])?;
-    let purchases = history["purchases"].as_array().context("purchases")?;
-    ensure!(
-        purchases.len() == 1 && purchases[0]["request_id"] == request,
-        "{history}"
-    );
+    history.has(json!({"purchases/0/request_id": request, "purchases/1": null}))?;
     Ok(())
 }
 
-/// A process that the reader of the tour restarts.
-struct Restarted(Child);
-
-impl Drop for Restarted {
-    fn drop(&mut self) {
-        // Fails if it has ended.
-        let _ended = self.0.kill();
-        let _status = self.0.wait();
-    }
+/// Starts a process as the reader of the tour does.
+fn restart(what: &str, config: &Path) -> anyhow::Result<Running> {
+    let mut command = Command::new(PROGRAM);
+    command.args([what, "--config"]).arg(config);
+    command.stdout(Stdio::null()).stderr(Stdio::null());
+    Ok(Running(command.spawn()?))
 }
 
-impl Restarted {
-    fn start(what: &str, config: &Path) -> anyhow::Result<Self> {
-        let child = Command::new(PROGRAM)
-            .args([what, "--config"])
-            .arg(config)
-            .stdout(Stdio::null())
-            .stderr(Stdio::null())
-            .spawn()?;
-        Ok(Self(child))
-    }
-}
-
-fn kill_a_leader_and_sell_on(
-    cli: &Cli,
-    demo: &Demo,
-    directory: &Path,
-) -> anyhow::Result<Restarted> {
+fn kill_a_leader_and_sell_on(cli: &Cli, demo: &Demo, directory: &Path) -> anyhow::Result<Running> {
     let status = await_health(cli, "HEALTH_OK")?;
     let nodes = status["nodes"].as_array().context("nodes")?;
     let busiest = nodes.iter().max_by_key(|node| node["leaders"].as_u64());
@@ -111,7 +83,7 @@ fn kill_a_leader_and_sell_on(
         cli.run(0, &["sell", &citizens::number(citizen), "--qty", "2"])?;
     }
     let config = directory.join(format!("node-{node}/node.toml"));
-    let restarted = Restarted::start("node", &config)?;
+    let restarted = restart("node", &config)?;
     await_health(cli, "HEALTH_OK")?;
     let verified = cli.run(0, &["admin", "verify"])?;
     ensure!(verified["health"] == "HEALTH_OK" && verified["totals"]["records_over_limit"] == 0);
@@ -119,7 +91,7 @@ fn kill_a_leader_and_sell_on(
 }
 
 /// Kills one node after the other and starts it again by hand.
-fn restart_every_node(cli: &Cli, demo: &Demo, directory: &Path) -> anyhow::Result<Vec<Restarted>> {
+fn restart_every_node(cli: &Cli, demo: &Demo, directory: &Path) -> anyhow::Result<Vec<Running>> {
     let mut restarted = Vec::new();
     for node in ["node-1", "node-2", "node-3"] {
         let pid = demo.pid_of(node)?;
@@ -129,7 +101,7 @@ fn restart_every_node(cli: &Cli, demo: &Demo, directory: &Path) -> anyhow::Resul
             std::thread::sleep(Duration::from_millis(10));
         }
         let config = directory.join(node).join("node.toml");
-        restarted.push(Restarted::start("node", &config)?);
+        restarted.push(restart("node", &config)?);
         await_health(cli, "HEALTH_OK")?;
     }
     Ok(restarted)
@@ -144,15 +116,12 @@ fn stop_the_gateway_and_sell_on_paper(
     kill_process(demo.pid_of("gateway-1")?, Signal::KILL)?;
     let on_paper = cli.run(0, &["terminal", "sell", citizen, "--qty", "2"])?;
     ensure!(on_paper["paper"] == true, "{on_paper}");
-    let _gateway = Restarted::start("gateway", &directory.join("gateway-1/gateway.toml"))?;
+    let _gateway = restart("gateway", &directory.join("gateway-1/gateway.toml"))?;
     await_health(cli, "HEALTH_OK")?;
     let handed_in = cli.run(0, &["terminal", "hand-in"])?;
     let reported = cli.run(0, &["admin", "report", "over-quota"])?;
-    let slips = handed_in["slips"].as_array().context("slips")?;
-    ensure!(
-        slips.len() == 1 && slips[0]["outcome"] == "SLIP_OUTCOME_OVER_QUOTA_RECORDED",
-        "{handed_in}"
-    );
+    handed_in
+        .has(json!({"slips/0/outcome": "SLIP_OUTCOME_OVER_QUOTA_RECORDED", "slips/1": null}))?;
     ensure!(reported.is_array(), "{reported}");
     Ok(())
 }
@@ -189,21 +158,11 @@ fn wrong_usage(cli: &Cli, directory: &Path) -> anyhow::Result<()> {
 
 /// A load with a history: the counts must agree, every check must pass, and the sold goods are replaced.
 fn play_a_load(cli: &Cli, history: &Path) -> anyhow::Result<()> {
-    let path = history.to_string_lossy();
-    let load = [
-        "load",
-        "--clients=8",
-        "--count=2000",
-        "--citizens=500",
-        "--checks=0.2",
-        "--verify",
-        "--history",
-        &path,
-    ];
+    let load = "load --clients=8 --count=2000 --citizens=500 --checks=0.2 --verify --history";
     let received =
         || anyhow::Ok(cli.run(0, &["stock", "show"])?["products"][0]["received"].clone());
     let before = received()?;
-    let load = cli.run(0, &load)?;
+    let load = cli.ok(&format!("{load} {}", history.display()))?;
     ensure!(load["verify"]["agrees"] == true, "{load}");
     let report = judge_file(history)?;
     println!("{report}");
@@ -232,11 +191,7 @@ fn second_demo_fails(directory: &Path, elsewhere: &Path, port_base: u16) -> anyh
 
 #[test]
 fn a_demo_answers_in_json_and_continues_with_its_data() -> anyhow::Result<()> {
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-    let env = Env::system();
-    let _turn = runtime.block_on(cluster::take_turn(&env))?;
+    let (env, _turn) = (Env::system(), take_turn()?);
     let place = tempfile::tempdir()?;
     let directory = place.path().join("demo");
     let port_base = free_port_base(&env)?;
@@ -262,20 +217,13 @@ fn a_demo_answers_in_json_and_continues_with_its_data() -> anyhow::Result<()> {
     // A second start continues with the same data.
     let demo = Demo::start(&directory, port_base)?;
     let history = cli.run(0, &["history", &citizen])?;
-    ensure!(
-        history["purchases"]
-            .as_array()
-            .is_some_and(|sales| sales.len() == 2),
-        "the sale and the slip: {history}"
-    );
+    // The sale and the slip.
+    ensure!(rows(&history["purchases"]).count() == 2, "{history}");
     let void = cli.run(0, &["void", &citizen, "--sale", &request])?;
     ensure!(void["voided"] == true && void["quantity"] == 2, "{void}");
     // The paper sale still counts.
     let denied = cli.run(3, &["sell", &citizen, "--qty", "1"])?;
-    ensure!(
-        denied["verdict"]["reason"] == "DENIAL_REASON_OVER_LIMIT",
-        "{denied}"
-    );
+    denied.has(json!({"verdict/reason": "DENIAL_REASON_OVER_LIMIT"}))?;
     cli.run(0, &["admin", "verify"])?;
     // The demo goes on with nodes that it has not started.
     let _restarted = restart_every_node(&cli, &demo, &directory)?;

@@ -2,7 +2,6 @@
 //! while the machine's clock, which nodes compare, runs on.
 
 use std::{
-    fs,
     net::{SocketAddr, TcpListener},
     path::Path,
     sync::{
@@ -18,14 +17,20 @@ use quorate_core::version::SUPPORTED;
 use quorate_gateway::{GatewayConfig, RotatingKeys, TerminalsConfig};
 use quorate_harness::cli::Cli;
 use quorate_link::{
-    BoxFuture, ChannelOptions, Clock, Env, Role, TlsClient, TlsMaterial,
-    certs::{CertificateAuthority, GATEWAY_SERVER_NAME},
-    env::WallTime,
+    BoxFuture, Clock, Env, Role, TlsClient, TlsMaterial, certs::CertificateAuthority, env::WallTime,
 };
 use quorate_node::{ClusterConfig, InitialNode, NodeConfig, Purpose};
 use quorate_proto::ids::NodeId;
+use serde_json::json;
 use tokio::sync::{oneshot, watch};
 use tonic::transport::Channel;
+
+use crate::{
+    checks::{Fields as _, soon},
+    commands::Commands as _,
+    setup::write_secret,
+    wire::connect,
+};
 
 const CLUSTER_ID: &str = "verdicts";
 
@@ -82,15 +87,9 @@ impl SetCluster {
 
     /// A new cluster is at version 1 until all its nodes have registered.
     async fn await_latest_version(&self) -> Result<()> {
-        for _ in 0..600 {
-            let read = || self.cli().run(0, &["admin", "upgrade", "status"]);
-            let status = tokio::task::block_in_place(read);
-            if status.is_ok_and(|it| it["cluster_version"] == SUPPORTED.last.get()) {
-                return Ok(());
-            }
-            self.env.sleep(Duration::from_millis(100)).await;
-        }
-        anyhow::bail!("the cluster version does not rise")
+        let latest = json!({"cluster_version": SUPPORTED.last.get()});
+        let read = || self.cli().ok("admin upgrade status");
+        soon(|| tokio::task::block_in_place(read)?.has(latest.clone())).await
     }
 
     pub(crate) fn set_clock(&self, at: Timestamp) {
@@ -112,13 +111,7 @@ impl SetCluster {
     /// With the operator's certificate, which terminals' calls ignore.
     pub(super) async fn channel(&self) -> Result<Channel> {
         let client = TlsClient::new(&self.operator, &self.env)?;
-        Ok(client
-            .connect(
-                &self.gateway,
-                GATEWAY_SERVER_NAME,
-                ChannelOptions::default(),
-            )
-            .await?)
+        connect(&client, &self.gateway).await
     }
 
     /// RocksDB does not survive the end of a process in which it still works.
@@ -153,6 +146,7 @@ impl SetCluster {
             zone: node.zone.clone(),
             data_dir: self.dir.path().join(&node.zone),
             bootstrap: true,
+            migrate: false,
             tls: tls.into(),
             storage: Default::default(),
             snapshot_bytes_per_second: None,
@@ -233,7 +227,6 @@ impl SetCluster {
     }
 
     fn write_context(&self) -> Result<()> {
-        use std::os::unix::fs::PermissionsExt as _;
         let context = format!(
             "gateways = [\"{}\"]\nca = \"ca.pem\"\ntime_zone = \"UTC\"\npurpose = \"trial\"\n[operator]\ncert = \"cert.pem\"\nkey = \"key.pem\"\n",
             self.gateway
@@ -244,9 +237,7 @@ impl SetCluster {
             ("cert.pem", &self.operator.cert_pem),
             ("key.pem", &self.operator.key_pem),
         ] {
-            let path = self.dir.path().join(name);
-            fs::write(&path, content)?;
-            fs::set_permissions(path, fs::Permissions::from_mode(0o600))?;
+            write_secret(self.dir.path().join(name), content)?;
         }
         Ok(())
     }

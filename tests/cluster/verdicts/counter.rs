@@ -13,15 +13,16 @@ use quorate_proto::{
     quantity::Amount,
     slip::signed_bytes,
     status::{ErrorReason, reason_of},
-    time::{instant, timestamp},
-    v1::{
-        self, ration_client::RationClient, sessions_client::SessionsClient,
-        slips_client::SlipsClient,
-    },
+    time::{instant, timestamp, unix_ms},
+    v1::{self, slips_client::SlipsClient},
 };
-use tonic::{Request, Status, transport::Channel};
+use tonic::Status;
 
 use super::{Row, SetCluster};
+use crate::{
+    commands::words,
+    wire::{self, LOGIN, Raw, open_session},
+};
 
 const SITE: &str = "station-1";
 const DEVICE: &str = "till-1";
@@ -36,7 +37,7 @@ pub(super) struct Answer {
 
 pub(super) struct Counter {
     env: Env,
-    channel: Channel,
+    raw: Raw,
     key: SigningKey,
     session: v1::OpenSessionResponse,
     /// By program, holder and serial.
@@ -72,13 +73,8 @@ impl Answer {
 
 impl Counter {
     pub(super) async fn open(cluster: &SetCluster) -> Result<Self> {
-        cluster.run(&[
-            "admin",
-            "help-desk",
-            "guards",
-            "--rows=unlimited",
-            "--cards=unlimited",
-        ])?;
+        let guards = "admin help-desk guards --rows=unlimited --cards=unlimited";
+        cluster.run(&words(guards))?;
         let (channel, key) = (cluster.channel().await?, SigningKey::from_bytes(&[9; 32]));
         let mut operator = AdminClient::new(channel.clone());
         let sites = vec![admin::Site {
@@ -89,42 +85,21 @@ impl Counter {
             ..Default::default()
         }];
         let batches = futures_util::stream::iter([admin::ImportSitesRequest { sites }]);
-        operator
-            .import_sites(batches)
-            .await?
-            .into_inner()
-            .message()
-            .await?;
-        let (site_code, device_id) = (SITE.to_owned(), DEVICE.to_owned());
+        let mut imported = operator.import_sites(batches).await?.into_inner();
+        imported.message().await?;
         let device = admin::EnrollDeviceRequest {
-            site_code: site_code.clone(),
-            device_id: device_id.clone(),
+            site_code: SITE.to_owned(),
+            device_id: DEVICE.to_owned(),
             public_key: key.verifying_key().to_bytes().to_vec().into(),
             ..Default::default()
         };
         operator.enroll_device(device).await?;
-        let mut sessions = SessionsClient::new(channel.clone());
-        let asked = v1::GetChallengeRequest {
-            site_code: site_code.clone(),
-            device_id: device_id.clone(),
-        };
-        let challenge = sessions.get_challenge(asked).await?.into_inner().challenge;
-        let signature = key
-            .sign(&[b"quorate-session-v1", &challenge[..]].concat())
-            .to_bytes()
-            .to_vec()
-            .into();
-        let login = v1::OpenSessionRequest {
-            site_code,
-            device_id,
-            challenge,
-            signature,
-            for_slips: false,
-        };
+        let session = open_session(&channel, SITE, DEVICE, &key, LOGIN).await?;
+        let token = session.token.clone();
         Ok(Self {
             env: cluster.env.clone(),
-            session: sessions.open_session(login).await?.into_inner(),
-            channel,
+            session,
+            raw: Raw { channel, token },
             key,
             cards: BTreeMap::new(),
             sales: BTreeMap::new(),
@@ -156,24 +131,34 @@ impl Counter {
     }
 
     async fn send(&mut self, row: &Row, id: RequestId) -> Result<Answer> {
-        let mut operator = AdminClient::new(self.channel.clone());
+        let mut operator = AdminClient::new(self.raw.channel.clone());
         let (program, citizen) = (row.program.clone(), Some(self.typed(row)?));
         let attribute = |name| row.attribute(name).unwrap_or_default().to_owned();
         match row.action.as_str() {
             "register" => {
-                let entitlement = Some(admin::Entitlement {
-                    class: attribute("class"),
-                    members: row.attribute("members").unwrap_or("1").parse()?,
-                    until: attribute("until"),
-                    then: attribute("then"),
-                });
-                let request = admin::SetRegisterRowRequest {
+                let holder = admin::GetHolderRequest {
+                    citizen: citizen.clone(),
+                    program: program.clone(),
+                };
+                let holder = operator.get_holder(holder).await?.into_inner();
+                // A correction must be later than the stored row, although the clock may stand still.
+                let times = [holder.read_at, holder.row.and_then(|row| row.dated_at)];
+                let latest_ms = times.iter().flatten().filter_map(unix_ms).max();
+                let request = admin::CorrectRegisterRowRequest {
                     citizen,
                     program,
-                    entitlement,
-                    reason: String::new(),
+                    values: Some(admin::RowValues {
+                        class: attribute("class"),
+                        members: Some(row.attribute("members").unwrap_or("1").parse()?),
+                        until: Some(attribute("until")),
+                        then: Some(attribute("then")),
+                        ..admin::RowValues::default()
+                    }),
+                    decided_at: latest_ms.map(|ms| timestamp(ms + 1)),
+                    ..Default::default()
                 };
-                operator.set_register_row(request).await?;
+                let corrected = operator.correct_register_row(request).await?;
+                ensure!(!corrected.get_ref().is_outdated);
                 Ok(Answer::new("OK", []))
             }
             "block" => {
@@ -213,15 +198,8 @@ impl Counter {
         } else {
             request.quantity = row.quantity.parse()?;
         }
-        let mut ration = RationClient::new(self.channel.clone());
-        let first = ration
-            .record(self.in_session(request.clone())?)
-            .await?
-            .into_inner();
-        let again = ration
-            .record(self.in_session(request.clone())?)
-            .await?
-            .into_inner();
+        let first = self.raw.record(request.clone()).await?;
+        let again = self.raw.record(request.clone()).await?;
         let [first, again] = [first, again].map(|it| v1::Verdict {
             position: None,
             ..it.verdict.unwrap_or_default()
@@ -243,18 +221,15 @@ impl Counter {
     }
 
     async fn settle(&self, row: &Row, id: RequestId) -> Result<Answer> {
-        let request = self.in_session(v1::SettleRequest {
+        let request = self.raw.request(v1::SettleRequest {
             request_id: id.to_string(),
             citizen: Some(self.typed(row)?),
             program: row.program.clone(),
             sale_request_id: self.sale(row).context("no such sale")?.to_string(),
             sealed_citizen: None,
             lines: lines(row),
-        })?;
-        let answer = RationClient::new(self.channel.clone())
-            .settle(request)
-            .await?
-            .into_inner();
+        });
+        let answer = self.raw.ration().settle(request).await?.into_inner();
         let refusal = answer
             .refusal()
             .as_str_name()
@@ -266,17 +241,14 @@ impl Counter {
     }
 
     async fn void(&self, row: &Row, id: RequestId) -> Result<Answer> {
-        let request = self.in_session(v1::VoidRequest {
+        let request = self.raw.request(v1::VoidRequest {
             request_id: id.to_string(),
             citizen: Some(self.typed(row)?),
             program: row.program.clone(),
             sale_request_id: self.sale(row).context("no such sale")?.to_string(),
             sealed_citizen: None,
-        })?;
-        let answer = RationClient::new(self.channel.clone())
-            .void(request)
-            .await?
-            .into_inner();
+        });
+        let answer = self.raw.ration().void(request).await?.into_inner();
         let refusal = answer.refusal().as_str_name().replace("VOID_REFUSAL_", "");
         Ok(Answer::new(
             if answer.voided { "VOIDED" } else { &refusal },
@@ -287,11 +259,8 @@ impl Counter {
 
     async fn upload(&mut self, row: &Row, id: RequestId) -> Result<Answer> {
         let citizen = self.shown(row).await?;
-        let sealing = self
-            .session
-            .sealing_key
-            .as_ref()
-            .context("no sealing key")?;
+        let sealing = self.session.sealing_key.as_ref();
+        let sealing = sealing.context("no sealing key")?;
         let sealing = SealingKey::from_public(sealing.public_key[..].try_into()?);
         let sold: Timestamp = row.attribute("sold").context("no time of sale")?.parse()?;
         let mut slip = v1::Slip {
@@ -310,17 +279,11 @@ impl Counter {
                 .into(),
             ..Default::default()
         };
-        slip.signature = self
-            .key
-            .sign(&signed_bytes(&slip))
-            .to_bytes()
-            .to_vec()
-            .into();
-        let request = self.in_session(v1::HandInSlipsRequest { slips: vec![slip] })?;
-        let mut answers = SlipsClient::new(self.channel.clone())
-            .hand_in_slips(request)
-            .await?
-            .into_inner();
+        let signature = self.key.sign(&signed_bytes(&slip));
+        slip.signature = signature.to_bytes().to_vec().into();
+        let (mut client, slips) = (SlipsClient::new(self.raw.channel.clone()), vec![slip]);
+        let request = self.raw.request(v1::HandInSlipsRequest { slips });
+        let mut answers = client.hand_in_slips(request).await?.into_inner();
         let answer = answers.message().await?.context("no answer")?;
         let verdict = match answer.outcome() {
             v1::SlipOutcome::Accepted => "ACCEPTED".to_owned(),
@@ -344,11 +307,8 @@ impl Counter {
         if !self.cards.contains_key(&card) {
             self.issue_card(row).await?;
         }
-        let number = self.cards.get(&card).context("no such card")?.clone();
-        Ok(v1::CitizenId {
-            scheme: quorate_proto::card::SCHEME.to_owned(),
-            number,
-        })
+        let number = self.cards.get(&card).context("no such card")?;
+        Ok(wire::id(quorate_proto::card::SCHEME, number))
     }
 
     /// Returns its serial.
@@ -357,7 +317,7 @@ impl Counter {
             program: row.program.clone(),
             holders: vec![self.typed(row)?],
         };
-        let issued = AdminClient::new(self.channel.clone())
+        let issued = AdminClient::new(self.raw.channel.clone())
             .issue_cards(request)
             .await?;
         let card = issued.into_inner().cards.pop().context("no card")?;
@@ -368,11 +328,7 @@ impl Counter {
     }
 
     fn typed(&self, row: &Row) -> Result<v1::CitizenId> {
-        let scheme = self.program(row)?.id_schemes[0].clone();
-        Ok(v1::CitizenId {
-            scheme,
-            number: row.holder.clone(),
-        })
+        Ok(wire::id(&self.program(row)?.id_schemes[0], &row.holder))
     }
 
     fn program(&self, row: &Row) -> Result<&v1::ProgramSummary> {
@@ -385,13 +341,6 @@ impl Counter {
     fn sale(&self, row: &Row) -> Option<RequestId> {
         let name = row.attribute("sale")?.to_owned();
         self.sales.get(&(row.program.clone(), name)).copied()
-    }
-
-    fn in_session<T>(&self, message: T) -> Result<Request<T>> {
-        let mut request = Request::new(message);
-        let token = format!("Bearer {}", self.session.token).parse()?;
-        request.metadata_mut().insert("authorization", token);
-        Ok(request)
     }
 }
 

@@ -10,7 +10,6 @@ mod scenarios;
 use std::{
     collections::BTreeMap,
     env, fs,
-    os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
     process::ExitCode,
     time::Duration,
@@ -19,7 +18,10 @@ use std::{
 use anyhow::{Context as _, bail, ensure};
 use clap::{Parser, builder::PossibleValuesParser};
 use quorate_chaos::{capabilities::Capabilities, testbed::Testbed, volume};
-use quorate_harness::cluster::{Cluster, ClusterOptions};
+use quorate_harness::{
+    archive::Archive,
+    cluster::{Cluster, ClusterOptions},
+};
 use quorate_link::Env;
 use rand::{SeedableRng as _, rngs::StdRng};
 use tokio::{
@@ -101,7 +103,8 @@ fn run(options: &Options) -> anyhow::Result<()> {
 async fn test(options: &Options, directory: &Path) -> anyhow::Result<Vec<Observed>> {
     let mut testbed = start_cluster(options, directory).await?;
     let tested = async {
-        back_up(&testbed.cluster)?;
+        // A cluster without a backup is not healthy.
+        Archive::new(&testbed.cluster)?.create(&testbed.cluster)?;
         let _sales = sales::start(&testbed.cluster)?;
         let prometheus = Prometheus::start(&testbed.cluster).await?;
         test_healthy(&testbed.cluster, &prometheus).await?;
@@ -139,15 +142,6 @@ async fn start_cluster(options: &Options, directory: &Path) -> anyhow::Result<Te
         ..ClusterOptions::new(&program.to_string_lossy())
     };
     Testbed::start(cluster, &capabilities, directory.to_owned(), SEED).await
-}
-
-/// A cluster without a backup is not healthy.
-fn back_up(cluster: &Cluster) -> anyhow::Result<()> {
-    let [place, key] = ["backups", "backup-key"].map(|it| cluster.path(it).display().to_string());
-    fs::write(&key, "5a".repeat(32))?;
-    fs::set_permissions(&key, fs::Permissions::from_mode(0o600))?;
-    let create = ["admin", "backup", "create", &place, "--key", &key];
-    cluster.cli().run(0, &create).map(drop)
 }
 
 async fn test_healthy(cluster: &Cluster, prometheus: &Prometheus) -> anyhow::Result<()> {

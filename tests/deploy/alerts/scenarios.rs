@@ -1,11 +1,11 @@
 //! The faults, and the alerts that each must raise.
 
-use std::{fs::File, time::Duration};
+use std::fs::File;
 
 use quorate_chaos::{
     faults::{self, InjectedFault},
     kind::Kind,
-    links::{Endpoint, Quality},
+    links::{CUT, Endpoint},
     testbed::{GATEWAYS, Testbed},
 };
 use quorate_harness::cluster::Mistake;
@@ -141,15 +141,6 @@ pub(crate) const SCENARIOS: [Scenario; 13] = [
         tolerated: &[NODE_LOST, FAILOVER],
     },
 ];
-
-const CUT: Quality = Quality {
-    cut: true,
-    delay: Duration::ZERO,
-    jitter: Duration::ZERO,
-    bytes_per_second: None,
-    breaks: 0,
-    is_access_line: false,
-};
 
 /// The zone with two nodes.
 const LARGE_ZONE: u16 = 1;

@@ -196,9 +196,8 @@ pub fn pin_elsewhere(pid: u32) -> anyhow::Result<()> {
 }
 
 fn set_processors(pid: u32, processors: &CpuSet) -> anyhow::Result<()> {
-    for thread in fs::read_dir(format!("/proc/{pid}/task"))? {
-        let thread = Pid::from_raw(thread?.file_name().to_string_lossy().parse()?);
-        let _has_ended = sched_setaffinity(thread, processors);
+    for thread in crate::machine::threads(pid)? {
+        let _has_ended = sched_setaffinity(Pid::from_raw(thread.id), processors);
     }
     Ok(())
 }

@@ -322,17 +322,13 @@ impl Cluster {
     }
 
     async fn found_empty(&mut self) -> anyhow::Result<()> {
-        // Releases before 0.3.0 have no `quorate open`, and their nodes found a cluster by themselves.
-        let has_open = self.cli().output(&["open", "--help"])?.status.success();
         for node in self.nodes.iter_mut().take(self.options.nodes.into()) {
-            node.start(if has_open { &[] } else { &["--bootstrap"] })?;
+            node.start(&[])?;
         }
         for gateway in &mut self.gateways {
             gateway.start(&[])?;
         }
-        if has_open {
-            self.founder()?.found().await?;
-        }
+        self.founder()?.found().await?;
         self.await_whole().await.map(|_| ())
     }
 
@@ -370,7 +366,8 @@ impl Cluster {
         ))
     }
 
-    fn kill_all(&mut self) {
+    /// Kills every gateway and node.
+    pub fn kill_all(&mut self) {
         for process in self.gateways.iter_mut().chain(&mut self.nodes) {
             let _status = process.kill();
         }

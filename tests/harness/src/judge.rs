@@ -6,11 +6,11 @@ use std::{fs::File, path::Path};
 
 use anyhow::{Context as _, bail};
 use data_encoding::HEXLOWER;
-use quorate_check::facts::{Replica, Totals};
+use quorate_check::history::{Fact, History, Replica, Totals};
 use quorate_proto::admin::VerifyResponse;
 
 use crate::{
-    checker::{AnyHistory, Report, limits::THREADS_DEFAULT},
+    checker::{self, Report},
     cluster::Cluster,
     shelves::drained,
 };
@@ -20,7 +20,7 @@ use crate::{
 ///
 /// # Errors
 /// A check failed; the history is saved beside the cluster's logs.
-pub async fn judge(cluster: &Cluster, history: &AnyHistory, alone: bool) -> anyhow::Result<Report> {
+pub async fn judge(cluster: &Cluster, history: &History, alone: bool) -> anyhow::Result<Report> {
     let mut history = history.clone();
     let since = alone.then(Totals::default);
     let judged = check_with_counts(cluster, &mut history, since).await;
@@ -34,7 +34,7 @@ pub async fn judge(cluster: &Cluster, history: &AnyHistory, alone: bool) -> anyh
 /// A check failed; the history is saved beside the cluster's logs.
 pub async fn judge_round(
     cluster: &Cluster,
-    mut history: AnyHistory,
+    mut history: History,
     since: Totals,
 ) -> anyhow::Result<(Report, Totals)> {
     let judged = async {
@@ -59,8 +59,8 @@ pub async fn totals(cluster: &Cluster) -> anyhow::Result<Totals> {
 /// # Errors
 /// It cannot be read, or a check failed.
 pub fn judge_file(path: &Path) -> anyhow::Result<Report> {
-    let read = || AnyHistory::read(File::open(path)?, THREADS_DEFAULT);
-    let report = read().with_context(|| path.display().to_string())?.check();
+    let read = || checker::read(File::open(path)?);
+    let report = checker::check(&read().with_context(|| path.display().to_string())?);
     match report.passed() {
         true => Ok(report),
         false => bail!("{report}\nhistory: {}", path.display()),
@@ -71,17 +71,22 @@ pub fn judge_file(path: &Path) -> anyhow::Result<Report> {
 /// history does not have every sale.
 async fn check_with_counts(
     cluster: &Cluster,
-    history: &mut AnyHistory,
+    history: &mut History,
     since: Option<Totals>,
 ) -> anyhow::Result<(Report, Totals)> {
     cluster.await_whole().await?;
     let verification = cluster.verify().await?;
     let counted = totals_of(&verification)?;
     if let Some(since) = since {
-        history.add_totals(more_than(since, counted)?);
+        let more = counted
+            .without(since)
+            .with_context(|| format!("the cluster counted {since:?}, and now {counted:?}"))?;
+        history.facts.push(Fact::Totals(more));
     }
-    replicas_of(&verification).for_each(|replica| history.add_replica(replica));
-    let report = history.check();
+    history
+        .facts
+        .extend(replicas_of(&verification).map(Fact::Replica));
+    let report = checker::check(history);
     match report.passed() {
         true => Ok((report, counted)),
         false => bail!("{report}"),
@@ -91,7 +96,7 @@ async fn check_with_counts(
 /// Saves the history if the check failed.
 pub(crate) fn saved_on_failure<T>(
     cluster: &Cluster,
-    history: &AnyHistory,
+    history: &History,
     judged: anyhow::Result<T>,
 ) -> anyhow::Result<T> {
     judged.map_err(|error| {
@@ -129,31 +134,10 @@ fn replicas_of(verification: &VerifyResponse) -> impl Iterator<Item = Replica> {
     })
 }
 
-/// The difference between two counts, which never decrease.
-fn more_than(before: Totals, after: Totals) -> anyhow::Result<Totals> {
-    let more = |after: u64, before: u64, what: &str| {
-        let more = after.checked_sub(before);
-        more.with_context(|| format!("the cluster counted {before} {what}, and now {after}"))
-    };
-    Ok(Totals {
-        grants: more(after.grants, before.grants, "grants")?,
-        units_granted: more(after.units_granted, before.units_granted, "units granted")?,
-        slips: more(after.slips, before.slips, "slips")?,
-        units_on_slips: more(
-            after.units_on_slips,
-            before.units_on_slips,
-            "units on slips",
-        )?,
-        voids: more(after.voids, before.voids, "voids")?,
-        units_voided: more(after.units_voided, before.units_voided, "units voided")?,
-    })
-}
-
 #[cfg(test)]
 mod tests {
     use quorate_check::{
         Check,
-        facts::Fact,
         generate::{Options, generate},
         history::Call,
     };
@@ -171,13 +155,8 @@ mod tests {
 
     #[test]
     fn a_round_is_compared_with_the_counts_since_its_start() {
-        let more = more_than(counted(3), counted(10)).expect("it counted on");
-        assert_eq!(more, counted(7));
-        let error = more_than(counted(10), counted(3)).expect_err("it forgot");
-        assert_eq!(
-            error.to_string(),
-            "the cluster counted 10 grants, and now 3"
-        );
+        assert_eq!(counted(10).without(counted(3)), Some(counted(7)));
+        assert_eq!(counted(3).without(counted(10)), None, "it forgot");
     }
 
     #[test]
@@ -212,9 +191,7 @@ mod tests {
             ..VerifyResponse::default()
         };
         let mut history = generate(&Options::new(1, 500));
-        history
-            .facts
-            .extend(replicas_of(&verification).map(Fact::Replica));
+        history.facts = replicas_of(&verification).map(Fact::Replica).collect();
         assert_eq!(history.facts.len(), 2, "{:?}", history.facts);
         let report = quorate_check::check(&history);
         assert!(report.failed(Check::Replicas), "{report}");

@@ -12,9 +12,10 @@
 //! * [`shelves`]: stocks the sites before a run and checks their stock after it.
 //! * [`judge`]: compares a history with the cluster's own counts.
 //! * [`http`]: requests to metrics, probes and Prometheus.
-//! * [`machine`]: the machine, and the kernel's counters for a process; [`cgroups`]: fixed shares of its processors.
+//! * [`crowd`]: customers who arrive whether or not the cluster keeps up.
+//! * [`cgroups`]: fixed shares of the machine's processors.
 //! * [`need()`] and [`browser_script`]: Python or a browser, for the tests that use them.
-//! * [`targets`]: marks met and missed targets on a page of results; [`chart`] and [`median()`]: its figures.
+//! * [`machine`], [`results`], [`targets`] and [`median()`]: what other tests use of the crate `quorate-meter`.
 //!
 //! The harness starts the program as a child process and calls it as a terminal does; it never links nodes or gateways.
 
@@ -22,28 +23,24 @@
 
 pub mod archive;
 pub mod cgroups;
-pub mod chart;
 pub mod citizens;
 pub mod cli;
 pub mod cluster;
+pub mod crowd;
 pub mod http;
 pub mod judge;
-pub mod machine;
-mod median;
 mod need;
 pub mod pepper;
 pub mod portal;
 pub mod probe;
 pub mod recorder;
-pub mod results;
 pub mod rolling;
 mod scene;
 pub mod scheme;
 pub mod shelves;
-pub mod targets;
 pub mod workload;
 
-pub use median::median;
 pub use need::{browser_script, need};
 pub use quorate_check::{self as checker, history};
+pub use quorate_meter::{figure::median, machine, report as results, targets};
 pub use scene::with_cluster;

@@ -7,12 +7,7 @@ use anyhow::{Context as _, bail};
 use quorate_client::new_request_id;
 use tokio::sync::mpsc;
 
-use crate::{
-    cluster::Cluster,
-    history::{Call, Reply},
-    recorder::Recorder,
-    scheme::Scheme,
-};
+use crate::{cluster::Cluster, history::Answer, recorder::Recorder, scheme::Scheme};
 
 /// For one call of a prober: longer than a healthy cluster needs to answer, shorter than the times that are measured.
 pub const PROBE_TIME_MAX: Duration = Duration::from_millis(500);
@@ -77,7 +72,7 @@ async fn search(
 }
 
 /// Injects a fault, and measures for each of these shards the time from the fault until a sale is granted that was
-/// requested after it. The probers are the first clients of the recorder, whose time limit for a call should be
+/// requested after it. The recorder's time limit for a call should be
 /// [`PROBE_TIME_MAX`].
 ///
 /// # Errors
@@ -97,17 +92,18 @@ pub async fn time_to_first_grant(
     inject(cluster)?;
     let injected = cluster.env.monotonic();
     let (sender, mut times) = mpsc::channel(citizens.len());
-    let probers = citizens.iter().zip(terminals).zip(0..);
-    for (((&shard, &citizen), terminal), client) in probers {
+    for ((&shard, &citizen), terminal) in citizens.iter().zip(terminals) {
         let (env, sender) = (cluster.env.clone(), sender.clone());
         let recorder = recorder.clone();
         // One sale for all attempts: a new one for each would leave many with an unknown outcome.
-        let call = Call::Sell {
-            request: new_request_id(&env),
-            quantity: 1,
-        };
+        let request = new_request_id(&env);
         let probe = async move {
-            while !is_grant(&recorder.call(client, &terminal, citizen, call).await) {
+            while !recorder
+                .sell_units(&terminal, citizen, request, 1)
+                .await
+                .answer()
+                .is_some_and(Answer::granted)
+            {
                 env.sleep(PROBE_PAUSE).await;
             }
             // The receiver is gone if another shard timed out.
@@ -128,8 +124,4 @@ pub async fn time_to_first_grant(
         .timeout(SILENCE_MAX, all)
         .await
         .context("a shard grants nothing")
-}
-
-fn is_grant(reply: &Reply) -> bool {
-    matches!(reply, Reply::Verdict(verdict) if verdict.granted())
 }

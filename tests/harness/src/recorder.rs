@@ -11,23 +11,17 @@ use std::{
 
 use anyhow::bail;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorate_check::{AnyHistory, AnyRecord, rules::Rules};
-use quorate_client::{
-    AdminClient, AdminError, Operator, PaperSale, RecordedSale, SaleRequest, SignedSlip, Terminal,
-    WriteError,
-};
-use quorate_link::{Env, SealingKey};
+use quorate_client::{AdminClient, AdminError, Operator, Terminal};
+use quorate_link::Env;
 use quorate_proto::{
-    admin::{CorrectSaleRequest, HelpDeskGuards, SetHelpDeskGuardsRequest},
+    admin::{HelpDeskGuards, SetHelpDeskGuardsRequest},
     ids::{ProgramId, RequestId},
-    status::ErrorReason,
-    v1::VoidResponse,
 };
 use quorate_workload::Caller;
 
 use crate::{
     cluster::{Cluster, SITES},
-    history::{Call, History, Record, Reply, answers},
+    history::{History, Record, Reply, program::Rule},
     scheme::Scheme,
 };
 
@@ -36,23 +30,14 @@ const LIST_TIME_MAX: Duration = Duration::from_secs(60);
 const LIST_PAUSE: Duration = Duration::from_millis(100);
 /// Concurrent lists.
 const LISTS: usize = 16;
-/// How often one correction lifts the budgets: another gateway learns of that a moment later.
-const LIFTS_MAX: u32 = 10;
-/// Each final list has a client number of its own, which no client of a test has.
-const FIRST_LISTER: u32 = 1 << 31;
 
 /// Makes and records calls. All callers share its clock.
 pub struct Recorder {
     scheme: Scheme,
-    /// Its rules, without calls.
-    empty: AnyHistory,
     env: Env,
     started: Duration,
     call_time_limit: Duration,
-    sealing_key: SealingKey,
-    /// For corrections; or why there is none.
-    operator: Result<Operator, String>,
-    history: Mutex<AnyHistory>,
+    history: Mutex<History>,
     /// Where an untaken history is saved.
     untaken: PathBuf,
 }
@@ -69,12 +54,9 @@ impl Recorder {
     pub fn under(scheme: &Scheme, cluster: &Cluster, call_time_limit: Duration) -> Self {
         Self {
             scheme: scheme.clone(),
-            empty: scheme.holders.history(),
             env: cluster.env.clone(),
             started: cluster.env.monotonic(),
             call_time_limit,
-            sealing_key: cluster.sealing_key(),
-            operator: cluster.operator().map_err(|error| format!("{error:#}")),
             history: Mutex::new(scheme.holders.history()),
             untaken: cluster.path("history.jsonl"),
         }
@@ -82,10 +64,11 @@ impl Recorder {
 
     /// The same for another program with these rules.
     #[must_use]
-    pub fn of(mut self, program: ProgramId, rules: Rules) -> Self {
+    pub fn of(mut self, program: ProgramId, rules: Vec<Rule>) -> Self {
         self.scheme = Scheme::weekly(program, 1);
-        self.empty = AnyHistory::Plain(History::new(rules, Vec::new()));
-        self.history = Mutex::new(self.empty.clone());
+        let mut history = self.scheme.holders.history();
+        history.program.rules = rules;
+        self.history = Mutex::new(history);
         self
     }
 
@@ -96,63 +79,47 @@ impl Recorder {
     }
 
     /// Makes one attempt to sell a unit, and records it. Returns whether it was answered.
-    pub async fn sell(
+    pub async fn sell(&self, terminal: &Terminal, holder: u64, request: RequestId) -> bool {
+        self.sell_units(terminal, holder, request, 1)
+            .await
+            .answer()
+            .is_some()
+    }
+
+    /// Makes one attempt to sell so many units, and records it.
+    pub async fn sell_units(
         &self,
-        client: u32,
         terminal: &Terminal,
         holder: u64,
         request: RequestId,
-    ) -> bool {
-        let (sale, start_us) = (self.scheme.holders.sale(holder, 1), self.now_us());
+        units: u32,
+    ) -> Reply {
+        let (sale, start_us) = (self.scheme.holders.sale(holder, units), self.now_us());
         let answer = terminal
             .record_order(request, &sale.order, self.call_time_limit)
             .await;
-        self.add(sale.recorded(self.caller(client, terminal, start_us), request, &answer))
-            .is_ok()
+        self.add(sale.recorded(self.caller(terminal, start_us), request, &answer))
     }
 
-    /// The caller of a call that ends now. Sites other than the [`SITES`] share one number.
+    /// The caller of a call that ends now.
     #[must_use]
-    pub fn caller(&self, client: u32, terminal: &Terminal, start_us: u64) -> Caller {
-        let site = SITES.iter().position(|it| *it == terminal.site().as_str());
+    pub fn caller(&self, terminal: &Terminal, start_us: u64) -> Caller {
         Caller {
-            client,
-            site: site.unwrap_or(SITES.len()) as u64,
+            site: site_of(terminal),
             start_us,
             end_us: self.now_us(),
         }
     }
 
     /// Adds a record.
-    pub fn push(&self, record: AnyRecord) {
-        lock(&self.history).push(record);
+    pub fn push(&self, record: Record) {
+        lock(&self.history).records.push(record);
     }
 
-    /// Adds a record, and returns why its call was not answered.
-    fn add(&self, record: AnyRecord) -> Result<(), String> {
-        let failure = record.summary().failure.map(str::to_owned);
+    fn add(&self, record: Record) -> Reply {
+        let reply = record.reply.clone();
         self.push(record);
-        failure.map_or(Ok(()), Err)
-    }
-
-    /// Makes a call under a program that takes no lines, and records it.
-    pub async fn call(&self, client: u32, terminal: &Terminal, citizen: u64, call: Call) -> Reply {
-        let start_us = self.now_us();
-        let reply = self.ask(terminal, citizen, call).await;
-        self.note(client, start_us, citizen, call, reply.clone());
         reply
-    }
-
-    /// Records a call that the caller has made, from `start_us` until now.
-    pub fn note(&self, client: u32, start_us: u64, citizen: u64, call: Call, reply: Reply) {
-        self.push(AnyRecord::Plain(Record {
-            client,
-            start_us,
-            end_us: self.now_us(),
-            citizen,
-            call,
-            reply,
-        }));
     }
 
     /// Lists every citizen once more, which the checker needs. No call may be under way, and none may follow.
@@ -161,25 +128,24 @@ impl Recorder {
     /// A citizen could not be listed.
     pub async fn list_everybody(&self, terminal: &Terminal) -> anyhow::Result<()> {
         let citizens = self.citizens();
-        let lists = (FIRST_LISTER..)
-            .zip(citizens)
-            .map(|(lister, citizen)| async move {
-                let deadline = self.env.monotonic() + LIST_TIME_MAX;
-                loop {
-                    let Err(cause) = self.list(lister, terminal, citizen).await else {
-                        return Ok(());
-                    };
-                    if self.env.monotonic() > deadline {
-                        bail!("citizen {citizen} is not listed after {LIST_TIME_MAX:?}: {cause}");
-                    }
-                    self.env.sleep(LIST_PAUSE).await;
+        let lists = citizens.into_iter().map(|citizen| async move {
+            let deadline = self.env.monotonic() + LIST_TIME_MAX;
+            loop {
+                let reply = self.list(terminal, citizen).await;
+                let Some(cause) = reply.failure() else {
+                    return Ok(());
+                };
+                if self.env.monotonic() > deadline {
+                    bail!("citizen {citizen} is not listed after {LIST_TIME_MAX:?}: {cause}");
                 }
-            });
+                self.env.sleep(LIST_PAUSE).await;
+            }
+        });
         let lists = stream::iter(lists).buffer_unordered(LISTS);
         lists.try_collect().await
     }
 
-    async fn list(&self, client: u32, terminal: &Terminal, holder: u64) -> Result<(), String> {
+    async fn list(&self, terminal: &Terminal, holder: u64) -> Reply {
         let (holders, start_us) = (&self.scheme.holders, self.now_us());
         let answer = terminal
             .list(
@@ -188,81 +154,7 @@ impl Recorder {
                 self.call_time_limit,
             )
             .await;
-        self.add(holders.listed(self.caller(client, terminal, start_us), holder, &answer))
-    }
-
-    async fn ask(&self, terminal: &Terminal, citizen: u64, call: Call) -> Reply {
-        let (limit, program) = (self.call_time_limit, self.scheme.program().id());
-        let id = self.scheme.holders.id(citizen);
-        let sale = |quantity| SaleRequest::new(id.clone(), program, quantity);
-        match call {
-            Call::Check { quantity } => {
-                answers::checked(&terminal.check(&sale(quantity), limit).await)
-            }
-            Call::Sell { request, quantity } => {
-                answers::recorded(&terminal.record(request, &sale(quantity), limit).await)
-            }
-            Call::Void { request, sale } => {
-                let sale = RecordedSale {
-                    citizen: id.clone(),
-                    program,
-                    request_id: sale,
-                };
-                answers::voided(&terminal.void(request, &sale, limit).await)
-            }
-            Call::Correct { request, sale } => {
-                let correction = CorrectSaleRequest {
-                    request_id: request.to_string(),
-                    citizen: Some(id.to_message()),
-                    program: program.to_string(),
-                    sale_request_id: sale.to_string(),
-                    reason: "sold by mistake".to_owned(),
-                    case_number: "harness".to_owned(),
-                };
-                match &self.operator {
-                    Ok(operator) => {
-                        answers::voided(&correct(operator, request, correction, limit).await)
-                    }
-                    Err(cause) => Reply::NotDone {
-                        cause: cause.clone(),
-                    },
-                }
-            }
-            Call::Slip {
-                request,
-                quantity,
-                sold_ms,
-            } => {
-                let sale = PaperSale {
-                    request_id: request,
-                    sequence: 1,
-                    sold_at_ms: sold_ms,
-                    answered_at_ms: None,
-                    sale: sale(quantity),
-                };
-                self.hand_in(terminal, &sale).await
-            }
-            Call::List => answers::listed(&terminal.list(&id, program, limit).await),
-        }
-    }
-
-    /// Writes a slip and uploads it. Each attempt signs it anew; it stays the same sale.
-    async fn hand_in(&self, terminal: &Terminal, sale: &PaperSale) -> Reply {
-        let slip = SignedSlip::write(sale, terminal.identity(), &self.sealing_key, &self.env);
-        let slips = match slip {
-            Ok(slip) => [slip],
-            Err(error) => {
-                return Reply::NotDone {
-                    cause: error.to_string(),
-                };
-            }
-        };
-        let mut answer = None;
-        let answered = |_, received| answer = Some(received);
-        let ended = terminal
-            .hand_in(&slips, self.call_time_limit, answered)
-            .await;
-        answers::handed_in(answer, ended)
+        self.add(holders.listed(self.caller(terminal, start_us), holder, &answer))
     }
 
     /// Every citizen of a recorded call.
@@ -276,9 +168,11 @@ impl Recorder {
 
     /// Takes the history; the recorder is empty afterwards.
     #[must_use]
-    pub fn take(&self) -> AnyHistory {
+    pub fn take(&self) -> History {
         let holders = self.citizens();
-        let mut history = std::mem::replace(&mut *lock(&self.history), self.empty.clone());
+        let mut recorded = lock(&self.history);
+        let mut history = History::new(recorded.program.clone());
+        history.records = std::mem::take(&mut recorded.records);
         self.scheme.holders.describe(holders, &mut history);
         history
     }
@@ -306,28 +200,12 @@ impl Drop for Recorder {
     }
 }
 
-/// Lifts the budgets once they stop a correction. A cluster that is being upgraded can get them in the middle of a run.
-async fn correct(
-    operator: &Operator,
-    request_id: RequestId,
-    correction: CorrectSaleRequest,
-    time_limit: Duration,
-) -> Result<VoidResponse, WriteError> {
-    let mut lifts = 0;
-    loop {
-        let method = AdminClient::correct_sale;
-        let answer = operator
-            .write(request_id, correction.clone(), method, time_limit)
-            .await;
-        let is_over_budget = matches!(&answer, Err(WriteError::Rejected(why)) if why.reason == Some(ErrorReason::RoleRequired));
-        if !is_over_budget
-            || lifts == LIFTS_MAX
-            || lift_desk_budgets(operator, time_limit).await.is_err()
-        {
-            return Ok(answer?.result.unwrap_or_default());
-        }
-        lifts += 1;
-    }
+/// The number of a terminal's site in a history. Sites other than the [`SITES`] share one.
+pub(crate) fn site_of(terminal: &Terminal) -> u64 {
+    let site = SITES
+        .iter()
+        .position(|code| *code == terminal.site().as_str());
+    site.unwrap_or(SITES.len()) as u64
 }
 
 /// Makes every daily budget of the help desk unlimited.
@@ -335,17 +213,18 @@ pub(crate) async fn lift_desk_budgets(
     operator: &Operator,
     time_limit: Duration,
 ) -> Result<(), AdminError> {
+    // Without one value that differs from the default, a gateway may store no guards, and the standard ones would apply.
+    let guards = HelpDeskGuards {
+        registrars_only: true,
+        ..HelpDeskGuards::default()
+    };
     let request = SetHelpDeskGuardsRequest {
-        guards: Some(HelpDeskGuards {
-            // A gateway of an earlier release would otherwise store no guards, and an upgrade would bring the standard ones.
-            registrars_only: true,
-            ..HelpDeskGuards::default()
-        }),
+        guards: Some(guards),
     };
     operator
         .change(request, AdminClient::set_help_desk_guards, time_limit)
-        .await?;
-    Ok(())
+        .await
+        .map(drop)
 }
 
 /// A poisoned lock means that another thread of the test failed; its data is still useful.
@@ -357,26 +236,29 @@ pub(crate) fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
 mod tests {
     use std::{fs, path::Path};
 
-    use quorate_link::SealingSecret;
-
     use super::*;
+    use crate::history::Call;
 
     /// With one recorded call.
     fn recorder(untaken: &Path) -> Recorder {
         let scheme = Scheme::weekly(crate::cluster::program_id(), 1);
         let recorder = Recorder {
-            empty: scheme.holders.history(),
             env: Env::system(),
             started: Duration::ZERO,
             call_time_limit: Duration::ZERO,
-            sealing_key: SealingSecret::from_bytes(&[2; 32]).public().clone(),
-            operator: Err("no certificate".to_owned()),
             history: Mutex::new(scheme.holders.history()),
             scheme,
             untaken: untaken.to_owned(),
         };
-        let cause = "not the leader".to_owned();
-        recorder.note(3, 0, 7, Call::List, Reply::NotDone { cause });
+        let (call, reply) = (Call::List, Reply::not_done("not the leader"));
+        recorder.push(Record {
+            site: Some(3),
+            start_us: 0,
+            end_us: 0,
+            holder: 7,
+            call,
+            reply,
+        });
         recorder
     }
 
@@ -385,11 +267,12 @@ mod tests {
         let directory = tempfile::tempdir().expect("a temporary directory");
         let path = directory.path().join("history.jsonl");
         drop(recorder(&path));
-        let kept = History::load(&path).expect("it is kept");
+        let kept =
+            quorate_check::read(fs::File::open(&path).expect("it is kept")).expect("it is valid");
         let [record] = &kept.records[..] else {
             panic!("one record: {kept:?}");
         };
-        assert_eq!((record.client, record.citizen), (3, 7));
+        assert_eq!((record.site, record.holder), (Some(3), 7));
 
         fs::remove_file(&path).expect("it is there");
         let taken = recorder(&path).take();

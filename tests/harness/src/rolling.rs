@@ -6,8 +6,8 @@ use anyhow::ensure;
 use quorate_proto::admin::{GetStatusResponse, Health};
 
 use crate::{
-    checker::AnyHistory,
     cluster::{Cluster, Process},
+    history::History,
 };
 
 /// The page on upgrading continues with the next node once every replica lags by fewer entries than this.
@@ -66,7 +66,7 @@ pub async fn stop(cluster: &mut Cluster, which: Which) -> anyhow::Result<()> {
 ///
 /// # Errors
 /// A call failed, or its outcome was unknown.
-pub fn check_calls(history: &AnyHistory) -> anyhow::Result<()> {
+pub fn check_calls(history: &History) -> anyhow::Result<()> {
     let failed = history
         .calls()
         .find(|call| !call.is_slip && call.failure.is_some());

@@ -3,7 +3,7 @@
 use std::{fs, ops::Range, path::Path, sync::Arc, time::Duration};
 
 use anyhow::{Context as _, ensure};
-use quorate_check::AnyHistory;
+use quorate_check::history::History;
 use quorate_client::{AdminClient, AdminError, Operator, key_file};
 use quorate_link::Env;
 pub use quorate_policy::shipped;
@@ -12,7 +12,6 @@ use quorate_proto::{
     ids::ProgramId,
     program::{Program, ProgramDraft, Rule, RuleState, WindowKind, sample},
 };
-pub use quorate_workload::OperatorCalls;
 use quorate_workload::{EnrolError, Holders};
 use tokio::sync::Mutex;
 
@@ -39,8 +38,6 @@ const SPARE_HOLDERS: u64 = 1000;
 pub struct Scheme {
     /// Workloads use the [first half](Scheme::of_workloads), and probes the second.
     pub holders: Arc<Holders>,
-    /// With which calls they are enrolled, and workloads change the register. The default is today's.
-    pub operator_calls: OperatorCalls,
     /// Enrolled holders of the second half whom no probe has taken yet.
     spare: Arc<Mutex<Range<u64>>>,
 }
@@ -77,7 +74,7 @@ pub fn read(name: &str) -> anyhow::Result<Program> {
 
 /// A history of a program, without calls.
 #[must_use]
-pub fn empty_history(program: &Program) -> AnyHistory {
+pub fn empty_history(program: &Program) -> History {
     Holders::new(program.clone(), 0, RULE_FROM_MS).history()
 }
 
@@ -133,11 +130,8 @@ impl Scheme {
         cluster
             .await_status("every shard has the program", is_everywhere)
             .await?;
-        // A workload makes thousands of grants and corrections. Clusters before version 7 have no budgets.
-        let upgrade = cluster.cli().run(0, &["admin", "upgrade", "status"])?;
-        if upgrade["cluster_version"].as_u64() >= Some(7) {
-            cluster.lift_desk_budgets().await?;
-        }
+        // A workload makes thousands of grants and corrections.
+        cluster.lift_desk_budgets().await?;
         Ok(Self::new(Holders::new(
             program.clone(),
             0,
@@ -149,7 +143,6 @@ impl Scheme {
         let half = holders.count() / 2;
         Self {
             holders: Arc::new(holders),
-            operator_calls: OperatorCalls::Current,
             spare: Arc::new(Mutex::new(half..half)),
         }
     }
@@ -176,13 +169,7 @@ impl Scheme {
         let known = loop {
             match self
                 .holders
-                .enrol(
-                    holders.clone(),
-                    operator,
-                    self.operator_calls,
-                    CALL_TIME_MAX,
-                    &|_| {},
-                )
+                .enrol(holders.clone(), operator, CALL_TIME_MAX, &|_| {})
                 .await
             {
                 // A gateway prints no cards while it rejects terminals.

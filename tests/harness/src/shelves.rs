@@ -1,16 +1,12 @@
 //! Stocks the sites of a cluster before a run, and checks their stock against the history after it.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::time::Duration;
 
 use anyhow::{Context as _, ensure};
 use jiff::ToSpan as _;
 use quorate_check::{
-    AnyHistory, Check,
-    extended::{
-        self,
-        history::{Listed, Stock},
-    },
-    facts::{Fact, Shelf},
+    Check,
+    history::{Fact, History, Listed, Stock, Supply},
 };
 use quorate_client::{StockClient, Terminal};
 use quorate_proto::{
@@ -22,7 +18,6 @@ use quorate_proto::{
 
 use crate::{
     cluster::{Cluster, SITES},
-    history::History,
     judge::saved_on_failure,
     scheme::Scheme,
 };
@@ -41,7 +36,6 @@ const LISTED_MS: i64 = 24 * 60 * 60 * 1000;
 /// The sites of a cluster, each with a terminal.
 pub struct Shelves {
     terminals: Vec<Terminal>,
-    gateways: usize,
     program: Program,
 }
 
@@ -62,7 +56,6 @@ impl Shelves {
         let gateways = cluster.gateways.len();
         let mut shelves = Self {
             terminals: Vec::new(),
-            gateways,
             program: scheme.program().clone(),
         };
         for site in 0..SITES.len() {
@@ -80,55 +73,22 @@ impl Shelves {
     ///
     /// # Errors
     /// An outbox is not empty in time, or a stock is wrong.
-    pub async fn judge(&self, cluster: &Cluster, history: &AnyHistory) -> anyhow::Result<()> {
+    pub async fn judge(&self, cluster: &Cluster, history: &History) -> anyhow::Result<()> {
         let mut history = history.clone();
         let judged = self.check(cluster, &mut history).await;
         saved_on_failure(cluster, &history, judged)
     }
 
-    async fn check(&self, cluster: &Cluster, history: &mut AnyHistory) -> anyhow::Result<()> {
+    async fn check(&self, cluster: &Cluster, history: &mut History) -> anyhow::Result<()> {
         drained(cluster).await?;
-        match history {
-            AnyHistory::Plain(history) => self.add_shelves(history).await?,
-            AnyHistory::Extended(history) => self.add_stocks(history).await?,
-        }
-        let report = history.check();
+        self.add_stocks(history).await?;
+        let report = quorate_check::check(history);
         let broken = report.failed(Check::Shelf) || report.failed(Check::ShelfList);
         ensure!(!broken, "{report}");
         Ok(())
     }
 
-    async fn add_shelves(&self, history: &mut History) -> anyhow::Result<()> {
-        let clients: BTreeSet<u32> = history.records.iter().map(|record| record.client).collect();
-        for (site, terminal) in self.terminals.iter().enumerate() {
-            let sells_there = |client: &u32| *client as usize / self.gateways % SITES.len() == site;
-            let (stock, sales) = self
-                .reported(terminal, self.program.first_product())
-                .await?;
-            let listed = sales.iter().map(|sale| {
-                Ok(Shelf::sale(
-                    RequestId::parse(&sale.request_id)?,
-                    sale.quantity,
-                    sale.voided_at.is_some(),
-                ))
-            });
-            history.facts.push(Fact::Shelf(Shelf {
-                site: SITES[site].to_owned(),
-                clients: clients.iter().copied().filter(sells_there).collect(),
-                expected_received: RECEIVED.into(),
-                expected_adjusted: ADJUSTED.into(),
-                received: stock.received,
-                adjusted: stock.adjusted,
-                sold: stock.sold,
-                voided: stock.voided,
-                on_hand: stock.on_hand,
-                listed: listed.collect::<anyhow::Result<_>>()?,
-            }));
-        }
-        Ok(())
-    }
-
-    async fn add_stocks(&self, history: &mut extended::history::History) -> anyhow::Result<()> {
+    async fn add_stocks(&self, history: &mut History) -> anyhow::Result<()> {
         let exact = |text: &str| text.parse().map_err(anyhow::Error::msg);
         for (site, terminal) in (0..).zip(&self.terminals) {
             for product in self.program.product_ids() {
@@ -142,11 +102,18 @@ impl Shelves {
                         voided: sale.voided_at.is_some(),
                     })
                 });
-                history.facts.push(extended::history::Fact::Stock(Stock {
+                history.facts.push(Fact::Stock(Stock {
                     site,
                     product: stock.product,
                     sold: exact(&sold)?,
                     voided: exact(&voided)?,
+                    supply: Some(Supply {
+                        expected_received: RECEIVED.into(),
+                        expected_adjusted: ADJUSTED.into(),
+                        received: stock.received,
+                        adjusted: stock.adjusted,
+                        on_hand: stock.on_hand,
+                    }),
                     listed_from_ms: terminal.env().unix_ms() - LISTED_MS,
                     listed: listed.collect::<anyhow::Result<_>>()?,
                 }));

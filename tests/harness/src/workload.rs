@@ -4,7 +4,7 @@
 //! every citizen is listed once more: only then can the history be checked. Each citizen is hot for a while, so that
 //! clients meet on it and its record stays small.
 
-mod lines;
+mod client;
 mod units;
 
 use std::{
@@ -17,18 +17,15 @@ use std::{
 };
 
 use anyhow::{bail, ensure};
-use futures_util::future::{BoxFuture, try_join_all};
-use quorate_check::AnyHistory;
+use futures_util::future::try_join_all;
+use quorate_check::history::History;
 use quorate_client::{Operator, Terminal};
 use quorate_link::{Env, TaskEnd, TaskHandle};
-use quorate_workload::{Menu, prng::Prng};
+use quorate_workload::prng::Prng;
 use tokio::sync::Mutex;
 
-use crate::{
-    cluster::{Cluster, SITES},
-    recorder::Recorder,
-    scheme::Scheme,
-};
+use self::client::Client;
+use crate::{cluster::Cluster, recorder::Recorder, scheme::Scheme};
 
 /// Citizens that are hot at the same time: so few that clients meet on each, so many that the checker can still search
 /// the possible orders of their calls.
@@ -94,19 +91,10 @@ impl WorkloadOptions {
 pub struct Workload {
     shared: Arc<Shared>,
     /// Each is locked by its task until that ends.
-    clients: Vec<Arc<Mutex<dyn Client>>>,
+    clients: Vec<Arc<Mutex<Client>>>,
     tasks: Vec<TaskHandle>,
     /// Makes the last lists.
     lister: Terminal,
-}
-
-/// Chooses calls, makes them, and records them.
-trait Client: Send {
-    /// Makes its next call.
-    fn call(&mut self) -> BoxFuture<'_, ()>;
-
-    /// Repeats the requests without an answer until each has one, or until the monotonic `deadline`.
-    fn resolve(&mut self, deadline: Duration) -> BoxFuture<'_, anyhow::Result<()>>;
 }
 
 struct Shared {
@@ -172,16 +160,8 @@ impl Workload {
             enrolled: AtomicU64::new(enrolled),
             wanted: AtomicU64::new(0),
         });
-        let clients = match Menu::of(
-            &scheme.holders,
-            scheme.operator_calls,
-            SITES.len() as u64,
-            options.hot_citizens(),
-            cluster.env.unix_ms(),
-        ) {
-            Some(menu) => lines::clients(cluster, &shared, menu)?,
-            None => units::clients(cluster, &shared)?,
-        };
+        let clients = client::all(cluster, &shared)?.into_iter();
+        let clients: Vec<_> = clients.map(|client| Arc::new(Mutex::new(client))).collect();
         let mut prng = Prng::new(options.seed);
         let tasks = clients.iter().map(|client| {
             let run = shared.clone().run(client.clone(), prng.fork("pace"));
@@ -207,8 +187,7 @@ impl Workload {
         self.shared.answers.clone()
     }
 
-    /// For further calls in the same history. Each must be repeated until it is answered, and `client` must be the number
-    /// of its terminal.
+    /// For further calls in the same history. Each must be repeated until it is answered.
     #[must_use]
     pub fn recorder(&self) -> Arc<Recorder> {
         self.shared.recorder.clone()
@@ -235,7 +214,7 @@ impl Workload {
     ///
     /// # Errors
     /// A client has panicked, an outcome stayed unknown, or a citizen could not be listed.
-    pub async fn finish(mut self) -> anyhow::Result<AnyHistory> {
+    pub async fn finish(mut self) -> anyhow::Result<History> {
         self.shared.stop.store(true, Ordering::Relaxed);
         for task in &mut self.tasks {
             let end = task.finished().await;
@@ -251,14 +230,14 @@ impl Workload {
 
     /// Stops the clients at once, as when their cluster is gone. The history lacks the calls that were under way.
     #[must_use]
-    pub fn abandon(self) -> AnyHistory {
+    pub fn abandon(self) -> History {
         self.tasks.iter().for_each(TaskHandle::abort);
         self.shared.recorder.take()
     }
 }
 
 impl Shared {
-    async fn run(self: Arc<Self>, client: Arc<Mutex<dyn Client>>, mut prng: Prng) {
+    async fn run(self: Arc<Self>, client: Arc<Mutex<Client>>, mut prng: Prng) {
         let (mut client, env, interval) = (client.lock().await, self.env(), self.options.interval);
         while !self.stop.load(Ordering::Relaxed) {
             // Clients that are answered at the same moment, as after an outage, must not stay in step.

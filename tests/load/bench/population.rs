@@ -1,31 +1,23 @@
-//! Measures how the rate of sales depends on the number of citizens on disk: `make bench`.
+//! How the rate of sales depends on the number of citizens on disk.
 //!
 //! Selling to millions would take hours. So some customers buy once, the nodes are stopped, and copies of their records are
 //! added under new keys. When RocksDB has compacted them, the customers buy again, each with a record that must be read from a
 //! table: with the tables in the operating system's cache, and without. The clusters take turns.
 //!
-//! With `--compare`, two binaries take turns as the nodes of one cluster instead, without the cache, and no page is written.
-//!
-//! The report is printed and written to `dist/results/` as Markdown and JSON.
-
-mod output;
+//! With `--compare`, two binaries take turns as the nodes of one cluster instead, without the cache.
 
 use std::{
-    fmt::Write as _,
     fs::{self, File},
     io,
     path::{Path, PathBuf},
     time::Duration,
 };
 
-use anyhow::{Context as _, ensure};
-use clap::Parser;
+use anyhow::ensure;
+use clap::Args;
 use quorate_core::keys;
-use quorate_harness::{
-    cluster::{Cluster, ClusterOptions, program_id},
-    machine, median,
-    targets::Targets,
-};
+use quorate_harness::cluster::{Cluster, ClusterOptions, program_id};
+use quorate_meter::{figure::median, figures, report::Report};
 use quorate_node::{
     StorageTuning,
     seams::{Engine as _, Family, RocksEngine, Row},
@@ -35,7 +27,8 @@ use quorate_proto::{
     ring::{RingRange, even_split},
 };
 use rustix::fs::{Advice, fadvise};
-use serde::Serialize;
+
+use crate::bench;
 
 const ROUNDS: u32 = 5;
 /// Target: the rate with any population, divided by that with the smallest.
@@ -53,9 +46,8 @@ const FLUSH_TIME: Duration = Duration::from_secs(40);
 const IDLE_CORES: f64 = 0.1;
 const IDLE_TIME: Duration = Duration::from_secs(5);
 
-/// Measure sales with millions of citizens on disk.
-#[derive(Parser, Debug)]
-struct Options {
+#[derive(Args, Debug)]
+pub(crate) struct Options {
     /// Numbers of citizens, millions
     #[arg(long, value_delimiter = ',', default_value = "1,10,50")]
     millions: Vec<u32>,
@@ -63,44 +55,24 @@ struct Options {
     /// Compare two binaries as nodes, with the last number of citizens and without the cache
     #[arg(long, num_args = 2, value_names = ["BEFORE", "AFTER"])]
     compare: Vec<PathBuf>,
-
-    #[command(flatten)]
-    output: output::Output,
 }
 
-#[derive(Debug, Serialize)]
-struct Report {
-    machine: machine::Machine,
-    populations: Vec<Population>,
-}
-
-/// Sales a second in each round.
-#[derive(Debug, Default, Serialize)]
-struct Population {
-    millions: u32,
-    cached: Vec<f64>,
-    uncached: Vec<f64>,
-}
-
-#[tokio::main]
-async fn main() -> anyhow::Result<()> {
-    let options = Options::parse();
-    let mut clusters: Vec<(Cluster, Population)> = Vec::new();
+pub(crate) async fn run(
+    options: &Options,
+    first: ClusterOptions,
+    report: &mut Report,
+) -> anyhow::Result<()> {
+    let mut clusters: Vec<(Cluster, u32)> = Vec::new();
     for &millions in &options.millions {
-        println!("starting the cluster for {millions} million");
         let cluster = match clusters.first() {
             Some((first, _)) => first.twin(&format!("millions-{millions}")).await?,
-            None => Cluster::start(ClusterOptions::new(&options.output.program)).await?,
+            None => Cluster::start(first.clone()).await?,
         };
-        sell(&cluster, 0, 2 * ROUNDS * CUSTOMERS)?;
-        let population = Population {
-            millions,
-            ..Population::default()
-        };
-        clusters.push((cluster, population));
+        sell(&cluster, 0, 2 * ROUNDS).await?;
+        clusters.push((cluster, millions));
     }
     clusters[0].0.env.sleep(FLUSH_TIME).await;
-    for (cluster, Population { millions, .. }) in &mut clusters {
+    for (cluster, millions) in &mut clusters {
         println!("writing {millions} million records");
         populate(cluster, *millions * 1_000_000).await?;
     }
@@ -109,74 +81,76 @@ async fn main() -> anyhow::Result<()> {
         await_idle(cluster).await?;
     }
     if let ([before, after], Some((cluster, _))) = (&options.compare[..], clusters.last_mut()) {
-        return compare(cluster, [before, after]).await;
+        return compare(cluster, [before, after], report).await;
     }
-    for round in 0..ROUNDS {
-        for (cluster, population) in &mut clusters {
-            for_each_table(cluster, |mut table| {
-                io::copy(&mut table, &mut io::sink()).map(drop)
-            })?;
-            let rate = sell(cluster, round * CUSTOMERS, CUSTOMERS)?;
-            println!(
-                "{} million, cached: {rate:.0} sales a second",
-                population.millions
-            );
-            population.cached.push(rate);
+    let mut rates = vec![[Vec::new(), Vec::new()]; clusters.len()];
+    for round in 0..2 * ROUNDS {
+        for ((cluster, _), [cached, uncached]) in clusters.iter().zip(&mut rates) {
+            let (prepare, rates): (fn(_) -> _, _) = if round < ROUNDS {
+                (cache, cached)
+            } else {
+                (uncache, uncached)
+            };
+            for_each_table(cluster, prepare)?;
+            rates.push(sell(cluster, round, 1).await?);
         }
     }
-    for round in ROUNDS..2 * ROUNDS {
-        for (cluster, population) in &mut clusters {
-            for_each_table(cluster, uncache)?;
-            let rate = sell(cluster, round * CUSTOMERS, CUSTOMERS)?;
-            println!(
-                "{} million, not cached: {rate:.0} sales a second",
-                population.millions
-            );
-            population.uncached.push(rate);
-        }
+    for ((_, millions), [cached, uncached]) in clusters.iter().zip(&rates) {
+        report.add_row("populations", &figures! { millions, cached, uncached });
     }
-    let report = Report {
-        machine: machine::describe(),
-        populations: clusters
-            .into_iter()
-            .map(|(_, population)| population)
-            .collect(),
-    };
-    options
-        .output
-        .write("population", &report.to_markdown(), &report)
+    for (kind, tables) in ["cached", "uncached"].into_iter().enumerate() {
+        let medians = Vec::from_iter(rates.iter().map(|rates| median(rates[kind].clone())));
+        let lowest = medians.iter().copied().fold(f64::INFINITY, f64::min);
+        report.targets.at_least(
+            &format!("{tables} sales of any row, against the first"),
+            RATIO_MIN,
+            lowest / medians[0],
+        );
+    }
+    Ok(())
 }
 
-/// Prints the rates of pairs of loads, one with each binary, and the median of their ratios.
-async fn compare(cluster: &mut Cluster, binaries: [&Path; 2]) -> anyhow::Result<()> {
+/// Reports the rates of pairs of loads, one with each binary, and the median of their ratios.
+async fn compare(
+    cluster: &mut Cluster,
+    binaries: [&Path; 2],
+    report: &mut Report,
+) -> anyhow::Result<()> {
     let (env, mut ratios) = (cluster.env.clone(), Vec::new());
     for round in 0..ROUNDS {
         let mut rates = [0.0; 2];
         // The order alternates, so that a trend favours neither.
         for turn in [round % 2, 1 - round % 2] {
             let binary = binaries[turn as usize];
-            for node in 1..=3 {
-                cluster.node(node).stop(&env).await?;
+            for node in &mut cluster.nodes {
+                node.stop(&env).await?;
+                node.install(binary);
             }
-            for node in 1..=3 {
-                cluster.node(node).install(binary);
-                cluster.node(node).start(&[])?;
-            }
+            cluster
+                .nodes
+                .iter_mut()
+                .try_for_each(|node| node.start(&[]))?;
             cluster.await_whole().await?;
             await_idle(cluster).await?;
             for_each_table(cluster, uncache)?;
             let before = cluster.node_cpu_time()?;
-            let rate = sell(cluster, (2 * round + turn) * CUSTOMERS, CUSTOMERS)?;
+            let per_second = sell(cluster, 2 * round + turn, 1).await?;
             let spent = cluster.node_cpu_time()?.saturating_sub(before) / CUSTOMERS;
-            let (name, spent_us) = (binary.display(), spent.as_micros());
-            println!("{name}: {rate:.0} sales a second, {spent_us} µs of the nodes for each");
-            rates[turn as usize] = rate;
+            report.add_row(
+                "loads",
+                &figures! { binary, per_second, nodes_us_per_sale: spent.as_micros() },
+            );
+            rates[turn as usize] = per_second;
         }
         ratios.push(rates[1] / rates[0]);
     }
-    println!("after / before: {ratios:.2?}");
-    println!("median: {:.2}", median(ratios));
+    report.add(figures! { after_against_before: ratios, median: median(ratios.clone()) });
     Ok(())
+}
+
+/// Reads a file into the operating system's cache.
+fn cache(mut file: File) -> io::Result<()> {
+    io::copy(&mut file, &mut io::sink()).map(drop)
 }
 
 /// Removes a file from the operating system's cache.
@@ -184,15 +158,16 @@ fn uncache(file: File) -> io::Result<()> {
     Ok(fadvise(file, 0, None, Advice::DontNeed)?)
 }
 
-/// Sells once to each of these customers. Returns the sales a second.
-fn sell(cluster: &Cluster, first: u32, count: u32) -> anyhow::Result<f64> {
-    let line = format!(
-        "load --clients 256 --connections 8 --seed 1 --first-citizen {first} --citizens {count} --count {count}"
-    );
-    let result = cluster.cli().run(0, &line.split(' ').collect::<Vec<_>>())?;
-    result["sales"]["per_second"]
-        .as_f64()
-        .context("the load reports no rate")
+/// Sells once to each customer of so many rounds. Returns the sales a second.
+async fn sell(cluster: &Cluster, first_round: u32, rounds: u32) -> anyhow::Result<f64> {
+    let (first, count) = (first_round * CUSTOMERS, rounds * CUSTOMERS);
+    bench::sell(
+        cluster,
+        &format!(
+            "--clients 256 --seed 1 --first-citizen {first} --citizens {count} --count {count}"
+        ),
+    )
+    .await
 }
 
 /// Adds this many records to the state of every node. The totals of the shards do not include them.
@@ -272,35 +247,4 @@ fn filled(engine: &RocksEngine, range: RingRange) -> anyhow::Result<Vec<Row>> {
     }
     rows.sort();
     Ok(rows)
-}
-
-impl Report {
-    fn to_markdown(&self) -> String {
-        let mut text = format!(
-            "# Sales by the number of citizens\n\n{}. 256 clients, medians of {ROUNDS} rounds. Before each round, the tables are read \
-             into the operating system's cache, or removed from it.\n\n\
-             | citizens, millions | sales a second, cached | of the first row | not cached | of the first row |\n\
-             |---:|---:|---:|---:|---:|\n",
-            self.machine
-        );
-        let medians =
-            |it: &Population| [&it.cached, &it.uncached].map(|rates| median(rates.clone()));
-        let mut lowest = [f64::INFINITY; 2];
-        for population in &self.populations {
-            let _ = write!(text, "| {} |", population.millions);
-            let rates = medians(population).into_iter();
-            for ((rate, first), lowest) in rates.zip(medians(&self.populations[0])).zip(&mut lowest)
-            {
-                let _ = write!(text, " {rate:.0} | {:.2} |", rate / first);
-                *lowest = lowest.min(rate / first);
-            }
-            text.push('\n');
-        }
-        let mut targets = Targets::default();
-        for (tables, lowest) in ["cached", "not cached"].into_iter().zip(lowest) {
-            let target = format!("{tables}: at least {RATIO_MIN} of the first row");
-            targets.add(&target, &format!("{lowest:.2}"), lowest >= RATIO_MIN);
-        }
-        format!("{text}\n{targets}")
-    }
 }

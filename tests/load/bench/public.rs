@@ -7,10 +7,6 @@
 
 #[path = "public/load.rs"]
 mod load;
-#[path = "../../harness/src/machine.rs"]
-pub mod machine;
-#[path = "../../harness/src/results.rs"]
-pub mod results;
 #[path = "public/sites.rs"]
 mod sites;
 #[expect(
@@ -22,7 +18,6 @@ mod sites;
 mod support;
 
 use std::{
-    fs,
     net::SocketAddr,
     path::{Path, PathBuf},
     time::Duration,
@@ -30,8 +25,8 @@ use std::{
 
 use quorate_gateway::GatewayConfig;
 use quorate_link::{Env, certs::CertificateAuthority};
+use quorate_meter::{figures, machine, report::Report};
 use quorate_proto::{encoding::encode, internal::SiteFrame, site::SiteState};
-use serde::Serialize;
 use tokio::sync::oneshot;
 
 use support::{CLUSTER_ID, gateway_config, node::ScriptedNode};
@@ -40,35 +35,10 @@ use support::{CLUSTER_ID, gateway_config, node::ScriptedNode};
 const SITES: usize = 27_000;
 const CONNECTIONS: usize = 32;
 const ROUNDS: usize = 3;
-const ROUND_TIME: Duration = Duration::from_secs(10);
 const WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// Sites in one frame of the feed, as nodes send them.
 const FRAME_SITES: usize = 500;
-
-// Targets.
-const MEMORY_MIB_MAX: f64 = 100.0;
-const ANSWERS_PER_SECOND_MIN: f64 = 10_000.0;
-const PAGE_US_MAX: u64 = 5000;
-
-#[derive(Debug, Serialize)]
-struct Report {
-    sites: usize,
-    memory_mib: f64,
-    /// From the first frame of the feed to the finished index.
-    load_ms: u128,
-    connections: usize,
-    /// Of the median round.
-    answers_per_second: f64,
-    p50_us: u64,
-    p99_us: u64,
-    bytes_per_answer: usize,
-    /// One page after the other.
-    page_p50_us: u64,
-    page_p99_us: u64,
-    page_bytes: usize,
-    addresses: sites::FoundByAddress,
-}
 
 /// The list of sites: the first argument, or the default path beside the repository.
 fn list_path() -> PathBuf {
@@ -81,26 +51,20 @@ fn list_path() -> PathBuf {
     path.map_or_else(|| default.into(), Into::into)
 }
 
-fn main() {
+#[tokio::main]
+async fn main() -> anyhow::Result<()> {
     let path = list_path();
     if !path.exists() {
         println!("skipped: there is no list of sites at {}", path.display());
-        return;
+        return Ok(());
     }
-    let runtime = tokio::runtime::Builder::new_multi_thread()
-        .enable_all()
-        .build();
-    let report = runtime.expect("a runtime").block_on(measure(&path));
-    let text = report.to_markdown();
-    println!("{text}");
-    let directory = Path::new(concat!(env!("CARGO_MANIFEST_DIR"), "/../../dist/results"));
-    let json = serde_json::to_string_pretty(&report).expect("numbers can be written as JSON");
-    std::fs::create_dir_all(directory).expect("make the report's directory");
-    results::write_page(&directory.join("public.md"), &text).expect("write the report");
-    fs::write(directory.join("public.json"), json + "\n").expect("write the report");
+    let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../dist/results");
+    measure(&path)
+        .await?
+        .write(directory.as_ref(), "public", "The public API")
 }
 
-async fn measure(path: &Path) -> Report {
+async fn measure(path: &Path) -> anyhow::Result<Report> {
     let env = Env::system();
     let authority = CertificateAuthority::new(CLUSTER_ID).expect("an authority");
     let mut nodes = Vec::new();
@@ -138,47 +102,42 @@ async fn measure(path: &Path) -> Report {
     let frames = frames(&sites);
     drop(sites);
     await_status(address, "\"shards\":1", &env).await;
-    let memory_before = resident_mib();
+    let resident_mib = || {
+        machine::resident_bytes(std::process::id()).map(|bytes| bytes as f64 / f64::from(1 << 20))
+    };
+    let memory_before = resident_mib()?;
     let started = env.monotonic();
     leader.set_site_snapshot(frames);
     await_status(address, &format!("\"sites\":{SITES}"), &env).await;
     let load_ms = (env.monotonic() - started).as_millis();
-    let memory_mib = resident_mib() - memory_before;
+    // The memory includes the buffers of the scripted nodes.
+    let (memory_mib, mut report) = (resident_mib()? - memory_before, Report::default());
 
     let mut rounds = Vec::new();
     for _ in 0..ROUNDS {
-        rounds.push(
-            load::run(
-                address,
-                &places,
-                load::stores,
-                CONNECTIONS,
-                ROUND_TIME,
-                &env,
-            )
-            .await,
-        );
+        rounds.push(load::run(address, &places, load::stores, CONNECTIONS, &env).await?);
     }
-    rounds.sort_by(|a, b| a.answers_per_second.total_cmp(&b.answers_per_second));
-    let median = &rounds[ROUNDS / 2];
-    let page = load::run(address, &places, load::page, 1, ROUND_TIME, &env).await;
-    let addresses = queries.run(address).await;
+    rounds.sort_by(|one, other| one.calls.per_second.total_cmp(&other.calls.per_second));
+    let (stores, page) = (
+        &rounds[ROUNDS / 2],
+        load::run(address, &places, load::page, 1, &env).await?,
+    );
+    let found = queries.run(address).await;
     drop(stop);
     gateway.finished().await;
-    Report {
-        sites: SITES,
-        memory_mib,
-        load_ms,
-        connections: CONNECTIONS,
-        answers_per_second: median.answers_per_second,
-        p50_us: median.p50_us,
-        p99_us: median.p99_us,
-        bytes_per_answer: median.bytes_per_answer,
-        page_p50_us: page.p50_us,
-        page_p99_us: page.p99_us,
-        page_bytes: page.bytes_per_answer,
-        addresses,
-    }
+    report.add(figures! { sites: SITES, memory_mib, load_ms, stores, page, found });
+    report
+        .targets
+        .at_most("memory for the sites, MiB", 100.0, memory_mib);
+    report.targets.at_least(
+        "answers a second of `storesByGeo?m=1000`",
+        10_000.0,
+        stores.calls.per_second,
+    );
+    report
+        .targets
+        .at_most("p99 of the public page, ms", 5.0, page.calls.p99_ms);
+    Ok(report)
 }
 
 /// Waits until the gateway's status contains this text.
@@ -204,49 +163,4 @@ fn frames(sites: &[SiteState]) -> Vec<SiteFrame> {
     frames[0].snapshot_start = true;
     frames.last_mut().expect("one frame or more").snapshot_end = true;
     frames
-}
-
-/// Resident memory of this process.
-fn resident_mib() -> f64 {
-    let status = fs::read_to_string("/proc/self/status").expect("the status of this process");
-    let line = status.lines().find_map(|line| line.strip_prefix("VmRSS:"));
-    let kib = line.and_then(|rest| rest.split_whitespace().next());
-    let kib: Option<f64> = kib.and_then(|kib| kib.parse().ok());
-    kib.expect("a number of KiB") / 1024.0
-}
-
-impl Report {
-    fn to_markdown(&self) -> String {
-        let result = |reached: bool| if reached { "reached" } else { "**missed**" };
-        format!(
-            "# Public API\n\n\
-             {}. The gateway, its nodes and the clients share the machine.\n\n\
-             | | measured | target | |\n|---|---|---|---|\n\
-             | memory for {} sites, including buffers of the scripted nodes | {:.0} MiB | at most {MEMORY_MIB_MAX:.0} MiB | {} |\n\
-             | `storesByGeo?m=1000` over {} connections | {:.0} answers/s of {} bytes | at least {ANSWERS_PER_SECOND_MIN:.0} | {} |\n\
-             | time of one answer | p50 {} µs, p99 {} µs | | |\n\
-             | the public page, one after the other | p50 {} µs, p99 {} µs for {} bytes | p99 at most {PAGE_US_MAX} µs | {} |\n\
-             | time to load and index all sites | {} ms | | |\n\
-             | sites found by province and district | {:.2} % | | |\n\
-             | sites found by province, district and quarter | {:.2} % | | |\n\n\
-             Written by `make bench`; `docs/internals/benchmarks.md` describes the method.\n",
-            machine::describe(),
-            self.sites,
-            self.memory_mib,
-            result(self.memory_mib <= MEMORY_MIB_MAX),
-            self.connections,
-            self.answers_per_second,
-            self.bytes_per_answer,
-            result(self.answers_per_second >= ANSWERS_PER_SECOND_MIN),
-            self.p50_us,
-            self.p99_us,
-            self.page_p50_us,
-            self.page_p99_us,
-            self.page_bytes,
-            result(self.page_p99_us <= PAGE_US_MAX),
-            self.load_ms,
-            self.addresses.by_district_percent,
-            self.addresses.by_quarter_percent,
-        )
-    }
 }

@@ -1,43 +1,32 @@
-//! Measures what counters notice while operators change the cluster: `make bench`.
+//! What counters notice while operators change the cluster.
 //!
 //! Clients call at a steady rate through all changes, and their history is checked at the end. Another cluster is loaded fully
 //! with more and more shards, and a last one loses a disk.
-//!
-//! The report is printed and written to `dist/results/` as Markdown and JSON.
-
-mod output;
 
 use std::{
-    fmt::Write as _,
-    fs,
     ops::Range,
     sync::{Arc, mpsc},
     time::Duration,
 };
 
-use anyhow::Context as _;
-use clap::Parser;
-use quorate_check::{AnyHistory, Summary};
+use anyhow::Result;
+use clap::Args;
+use quorate_check::history::{History, Summary};
+use quorate_driver::Latencies;
 use quorate_harness::{
     cluster::{Cluster, ClusterOptions},
     judge::judge,
-    machine,
     recorder::Recorder,
     scheme::{self, Scheme},
-    targets::Targets,
-    with_cluster,
     workload::{Workload, WorkloadOptions},
 };
 use quorate_link::Env;
+use quorate_meter::{figures, machine, report::Report};
 use quorate_proto::program::Program;
-use quorate_storm::seen::Times;
-use serde::Serialize;
 
-// Targets.
-const P99_RATIO_MAX: f64 = 2.0;
-const PAUSE_MS_MAX: f64 = 100.0;
+use crate::bench::{command, on_cluster, sell};
 
-// The phases to which `PAUSE_MS_MAX` applies.
+// The phases whose longest call has a target.
 const LEADER_CHANGES: &str = "changes of the leader";
 const SPLITS: &str = "split 1 → 64 shards";
 
@@ -48,7 +37,6 @@ const QUIET_TIME: Duration = Duration::from_secs(20);
 const REPEATED_TIME: Duration = Duration::from_secs(6);
 /// Both end after this time, however disturbed it was.
 const WAITING_TIME_MAX: Duration = Duration::from_secs(120);
-const STOP_TIME_MAX: Duration = Duration::from_secs(30);
 
 /// The host of a virtual machine has disturbed an interval if it has stolen more than this. The kernel counts in steps of 10 ms.
 const STOLEN_MAX: Duration = Duration::from_millis(10);
@@ -57,9 +45,8 @@ const STOLEN_INTERVAL: Duration = Duration::from_secs(1);
 /// Until nodes have flushed their state and purged their logs, so that a new replica needs a snapshot.
 const PURGE_TIME: Duration = Duration::from_secs(35);
 
-/// Measure splits, moves and restarts under load.
-#[derive(Parser, Debug)]
-struct Options {
+#[derive(Args, Debug)]
+pub(crate) struct Options {
     /// Numbers of clients, each with 12.5 calls a second
     #[arg(long, value_delimiter = ',', default_value = "16")]
     clients: Vec<u32>,
@@ -69,52 +56,8 @@ struct Options {
     step_pause_ms: Option<u16>,
 
     /// The ration program of the clients that call during the changes: the id of a shipped one, such as lk-fuel-2026, or a file [default: 100 units a week]
-    #[arg(long, value_name = "ID|FILE", value_parser = scheme::read, requires = "report_dir")]
+    #[arg(long, value_name = "ID|FILE", value_parser = scheme::read)]
     scheme: Option<Program>,
-
-    #[command(flatten)]
-    output: output::Output,
-}
-
-#[derive(Debug, Serialize)]
-struct Report {
-    machine: machine::Machine,
-    /// By number of clients.
-    phases: Vec<(u32, Vec<Phase>)>,
-    /// Shards, and sales a second with 512 clients.
-    capacity: Vec<(u32, f64)>,
-    refill: Refill,
-}
-
-/// From the start of a node with an empty disk until all its replicas vote.
-#[derive(Debug, Default, Serialize)]
-struct Refill {
-    /// Size of the compressed tables that it has then.
-    mib: f64,
-    seconds: f64,
-}
-
-/// The calls that started during one change.
-#[derive(Debug, Serialize)]
-struct Phase {
-    name: &'static str,
-    seconds: f64,
-    calls: usize,
-    errors: usize,
-    p50_ms: f64,
-    p99_ms: f64,
-    longest_ms: f64,
-    /// Without the calls that the host has disturbed.
-    undisturbed: Undisturbed,
-}
-
-#[derive(Debug, Serialize)]
-struct Undisturbed {
-    calls: usize,
-    p99_ms: f64,
-    /// Divided by that of the last phase without a change.
-    p99_ratio: f64,
-    longest_ms: f64,
 }
 
 /// The phases so far, in microseconds of the history.
@@ -126,65 +69,52 @@ struct Timeline {
     host: mpsc::Receiver<Range<u64>>,
 }
 
-fn main() -> anyhow::Result<()> {
-    let options = Options::parse();
-    let mut report = Report {
-        machine: machine::describe(),
-        phases: Vec::new(),
-        capacity: Vec::new(),
-        refill: Refill::default(),
-    };
-    let one_shard = || ClusterOptions {
+pub(crate) async fn run(
+    options: &Options,
+    mut cluster: ClusterOptions,
+    report: &mut Report,
+) -> Result<()> {
+    let one_shard = ClusterOptions {
         shards: 1,
         joining: 2,
-        ..ClusterOptions::new(&options.output.program)
+        ..cluster.clone()
     };
-    for clients in options.clients {
+    for &clients in &options.clients {
         let paced = ClusterOptions {
             step_pause_ms: options.step_pause_ms,
-            ..one_shard()
+            ..one_shard.clone()
         };
-        with_cluster(paced, async |cluster| {
-            report.phases.push((
-                clients,
-                change_under_load(cluster, options.scheme.as_ref(), clients).await?,
-            ));
-            Ok(())
-        });
+        on_cluster(paced, async |cluster| {
+            change_under_load(cluster, options.scheme.as_ref(), clients, report).await
+        })
+        .await?;
     }
-    with_cluster(one_shard(), async |cluster| {
+    on_cluster(one_shard, async |cluster| {
         for shards in [1, 4, 16, 64] {
-            operate(cluster, &format!("shard split --until {shards}"))?;
-            report.capacity.push((shards, capacity(cluster, 5)?));
+            operate(cluster, &format!("shard split --until {shards}")).await?;
+            let sales_per_second = sell(cluster, "--clients 512 --duration 5s").await?;
+            report.add_row("capacity", &figures! { shards, sales_per_second });
         }
         Ok(())
-    });
-    let short_logs = ClusterOptions {
-        log_keep_seconds: Some(0),
-        snapshot_mib_per_second: None,
-        ..ClusterOptions::new(&options.output.program)
-    };
-    with_cluster(short_logs, async |cluster| {
-        report.refill = refill(cluster).await?;
-        Ok(())
-    });
-    options
-        .output
-        .write("scaling", &report.to_markdown(), &report)
+    })
+    .await?;
+    (cluster.log_keep_seconds, cluster.snapshot_mib_per_second) = (Some(0), None);
+    on_cluster(cluster, async |cluster| refill(cluster, report).await).await
 }
 
 async fn change_under_load(
     cluster: &mut Cluster,
     program: Option<&Program>,
     clients: u32,
-) -> anyhow::Result<Vec<Phase>> {
+    report: &mut Report,
+) -> Result<()> {
     let env = cluster.env.clone();
     let calls = WorkloadOptions {
         clients,
         interval: Duration::from_millis(80),
         ..WorkloadOptions::new(1)
     };
-    let _awake = machine::Awake::start()?;
+    let _awake = machine::keep_awake()?;
     let scheme = Scheme::install(cluster, program).await?;
     let workload = Workload::under(&scheme, cluster, calls).await?;
     // The clients connect and log in.
@@ -194,18 +124,20 @@ async fn change_under_load(
     timeline.rest("no change, 1 shard", &env).await;
     while timeline.lacks(REPEATED_TIME) {
         for node in [2, 3, 1] {
-            let command = format!("shard transfer-leader --shard 1 --to {node}");
-            operate(cluster, &command)?;
+            operate(
+                cluster,
+                &format!("shard transfer-leader --shard 1 --to {node}"),
+            )
+            .await?;
         }
     }
     timeline.end(LEADER_CHANGES);
-    operate(cluster, "shard split --until 64")?;
+    operate(cluster, "shard split --until 64").await?;
     timeline.end(SPLITS);
     timeline.rest("no change, 64 shards", &env).await;
     while timeline.lacks(REPEATED_TIME) {
         for node in 1..=3 {
-            cluster.node(node).ask_to_end()?;
-            cluster.node(node).ended(&env, STOP_TIME_MAX).await?;
+            cluster.node(node).stop(&env).await?;
             cluster.node(node).start(&[])?;
             cluster.await_whole().await?;
         }
@@ -219,24 +151,21 @@ async fn change_under_load(
             status.nodes.len() == 5
         })
         .await?;
-    operate(cluster, "balance")?;
+    operate(cluster, "balance").await?;
     timeline.end("3 → 5 nodes");
     timeline.rest("no change, 5 nodes", &env).await;
     for node in [4, 5] {
-        operate(cluster, &format!("node drain {node}"))?;
+        operate(cluster, &format!("node drain {node}")).await?;
     }
     timeline.end("5 → 3 nodes");
     timeline.rest("no change, 3 nodes", &env).await;
-    operate(cluster, "shard merge --until 3")?;
+    operate(cluster, "shard merge --until 3").await?;
     timeline.end("merge 64 → 3 shards");
 
     let history = workload.finish().await?;
     println!("{}", judge(cluster, &history, true).await?);
-    let phases = timeline.summarise(&timeline.disturbed, &history);
-    if phases.iter().any(|phase| phase.undisturbed.calls == 0) {
-        return Ok(timeline.summarise(&[], &history));
-    }
-    Ok(phases)
+    timeline.report(clients, &history, report);
+    Ok(())
 }
 
 /// The intervals that the host of a virtual machine disturbs, in microseconds of the history.
@@ -259,16 +188,15 @@ fn watch_host(recorder: Arc<Recorder>, env: &Env) -> mpsc::Receiver<Range<u64>> 
 }
 
 /// Runs an operation to its end.
-fn operate(cluster: &Cluster, command: &str) -> anyhow::Result<()> {
-    let line = format!("admin {command} --watch");
-    cluster
-        .cli()
-        .run(0, &line.split(' ').collect::<Vec<_>>())
+async fn operate(cluster: &Cluster, operation: &str) -> Result<()> {
+    command(cluster, &format!("admin {operation} --watch"))
+        .await
         .map(drop)
 }
 
-async fn refill(cluster: &mut Cluster) -> anyhow::Result<Refill> {
-    capacity(cluster, 40)?;
+/// Measures the time from the start of a node with an empty disk until all its replicas vote.
+async fn refill(cluster: &mut Cluster, report: &mut Report) -> Result<()> {
+    sell(cluster, "--clients 512 --duration 40s").await?;
     cluster.env.sleep(PURGE_TIME).await;
     cluster.node(3).kill();
     cluster.wipe(3)?;
@@ -276,22 +204,10 @@ async fn refill(cluster: &mut Cluster) -> anyhow::Result<Refill> {
     cluster.node(3).start(&[])?;
     cluster.await_whole().await?;
     let seconds = (cluster.env.monotonic() - started).as_secs_f64();
-    let files = fs::read_dir(cluster.path("node-3/data/db/state"))?;
-    let bytes: u64 = files
-        .filter_map(|file| Some(file.ok()?.metadata().ok()?.len()))
-        .sum();
-    Ok(Refill {
-        mib: bytes as f64 / f64::from(1 << 20),
-        seconds,
-    })
-}
-
-fn capacity(cluster: &Cluster, seconds: u32) -> anyhow::Result<f64> {
-    let line = format!("load --clients 512 --connections 8 --duration {seconds}s --checks 0");
-    let result = cluster.cli().run(0, &line.split(' ').collect::<Vec<_>>())?;
-    result["sales"]["per_second"]
-        .as_f64()
-        .context("the load reports no rate")
+    let table_bytes = machine::bytes_below(&cluster.path("node-3/data/db/state"));
+    let seconds_per_gib = seconds * f64::from(1 << 30) / table_bytes as f64;
+    report.add(figures! { refill: figures! { table_bytes, seconds, seconds_per_gib } });
+    Ok(())
 }
 
 impl Timeline {
@@ -331,124 +247,60 @@ impl Timeline {
         self.started_us = now_us;
     }
 
-    /// Summarises each phase, with these intervals as the disturbed ones.
-    fn summarise(&self, disturbed: &[Range<u64>], history: &AnyHistory) -> Vec<Phase> {
-        let mut quiet_p99_ms = f64::NAN;
-        let phases = self.phases.iter().map(|(name, time)| {
-            let mut phase = Phase::of(name, time, disturbed, history);
-            let undisturbed = &mut phase.undisturbed;
-            if name.starts_with("no change") {
-                quiet_p99_ms = undisturbed.p99_ms;
-            }
-            undisturbed.p99_ratio = undisturbed.p99_ms / quiet_p99_ms;
-            phase
-        });
-        phases.collect()
-    }
-}
-
-impl Phase {
-    fn of(
-        name: &'static str,
-        time_us: &Range<u64>,
-        disturbed: &[Range<u64>],
-        history: &AnyHistory,
-    ) -> Self {
-        let calls: Vec<_> = history.calls().collect();
-        let calls = calls.iter().filter(|call| time_us.contains(&call.start_us));
-        let is_undisturbed = |call: &&Summary<'_>| {
-            let overlaps = |it: &Range<u64>| it.start < call.end_us && call.start_us < it.end;
-            !disturbed.iter().any(overlaps)
+    /// Reports the calls that started in each phase. The calls that are "kept" leave out each second that the host has disturbed, unless
+    /// that would leave a phase without calls.
+    fn report(&self, clients: u32, history: &History, report: &mut Report) {
+        let calls = Vec::from_iter(history.calls());
+        let of_phase = |time_us: &Range<u64>| {
+            Vec::from_iter(calls.iter().filter(|call| time_us.contains(&call.start_us)))
         };
-        let took = |call: &Summary<'_>| Duration::from_micros(call.end_us - call.start_us);
-        let all = Times::of(calls.clone().map(took));
-        let undisturbed = Times::of(calls.clone().filter(is_undisturbed).map(took));
-        let ms = |times: &Times, share| times.at(share).as_secs_f64() * 1e3;
-        Self {
-            name,
-            seconds: (time_us.end - time_us.start) as f64 / 1e6,
-            calls: all.count(),
-            errors: calls.filter(|call| call.failure.is_some()).count(),
-            p50_ms: ms(&all, 0.5),
-            p99_ms: ms(&all, 0.99),
-            longest_ms: ms(&all, 1.0),
-            undisturbed: Undisturbed {
-                calls: undisturbed.count(),
-                p99_ms: ms(&undisturbed, 0.99),
-                p99_ratio: 1.0,
-                longest_ms: ms(&undisturbed, 1.0),
-            },
-        }
-    }
-}
-
-impl Report {
-    fn to_markdown(&self) -> String {
-        let mut text = format!(
-            "# Changing a cluster under load\n\n{}. All nodes, the gateways and the clients share this machine.\n\n\
-             The last four columns leave out each second in which the cores of a virtual machine waited for their host for more than \
-             10 ms. If that would leave a phase without calls, they keep all calls. \
-             Loops of the lowest priority keep the cores busy, so that they need not be woken.\n\n\
-             | clients | during | seconds | calls | errors | p50 ms | p99 ms | longest ms \
-             | calls kept | p99 ms | × last quiet p99 | longest ms |\n\
-             |---:|---|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n",
-            self.machine
-        );
-        let phases = self
+        let is_disturbed = |call: &&Summary<'_>| {
+            self.disturbed
+                .iter()
+                .any(|time| time.start < call.end_us && call.start_us < time.end)
+        };
+        let keeps_all = self
             .phases
             .iter()
-            .flat_map(|(clients, phases)| phases.iter().map(move |phase| (clients, phase)));
-        for (clients, phase) in phases {
-            let _ = writeln!(
-                text,
-                "| {clients} | {} | {:.1} | {} | {} | {:.1} | {:.1} | {:.0} | {} | {:.1} | {:.2} | {:.0} |",
-                phase.name,
-                phase.seconds,
-                phase.calls,
-                phase.errors,
-                phase.p50_ms,
-                phase.p99_ms,
-                phase.longest_ms,
-                phase.undisturbed.calls,
-                phase.undisturbed.p99_ms,
-                phase.undisturbed.p99_ratio,
-                phase.undisturbed.longest_ms,
+            .any(|(_, time_us)| of_phase(time_us).iter().all(is_disturbed));
+        let took = |call: &&Summary<'_>| Duration::from_micros(call.end_us - call.start_us);
+        let spread = |times: &Latencies| figures! { calls: times.count(), p50_ms: times.ms_at(0.5), p99_ms: times.ms_at(0.99), longest_ms: times.ms_at(1.0) };
+        let (mut quiet_p99_ms, mut all_errors, mut ratio_max, mut pause_ms) =
+            (f64::NAN, 0, 0.0_f64, 0.0_f64);
+        for (during, time_us) in &self.phases {
+            let calls = of_phase(time_us);
+            let all = Latencies::from_iter(calls.iter().map(took));
+            let kept = Latencies::from_iter(
+                calls
+                    .iter()
+                    .filter(|call| keeps_all || !is_disturbed(call))
+                    .map(took),
             );
+            if during.starts_with("no change") {
+                quiet_p99_ms = kept.ms_at(0.99);
+            } else if [LEADER_CHANGES, SPLITS].contains(during) {
+                pause_ms = pause_ms.max(all.ms_at(1.0));
+            }
+            let (errors, p99_ratio) = (
+                calls.iter().filter(|call| call.failure.is_some()).count(),
+                kept.ms_at(0.99) / quiet_p99_ms,
+            );
+            let seconds = (time_us.end - time_us.start) as f64 / 1e6;
+            report.add_row("phases", &figures! { clients, during, seconds, errors, all: spread(&all), kept: spread(&kept), p99_ratio });
+            (all_errors, ratio_max) = (all_errors + errors, ratio_max.max(p99_ratio));
         }
-        text.push_str("\n| shards | sales a second, 512 clients |\n|---:|---:|\n");
-        for (shards, per_second) in &self.capacity {
-            let _ = writeln!(text, "| {shards} | {per_second:.0} |");
-        }
-        let Refill { mib, seconds } = self.refill;
-        let per_gib = seconds / mib * 1024.0;
-        let _ = writeln!(
-            text,
-            "\nAn empty disk was refilled with {mib:.0} MiB of tables in {seconds:.1} s: {per_gib:.0} s for a GiB at that rate."
+        let targets = &mut report.targets;
+        targets.prefix = format!("{clients} clients: ");
+        targets.at_most("errors", 0.0, all_errors as f64);
+        targets.at_most(
+            "p99 of the calls kept, against the last phase without a change",
+            2.0,
+            ratio_max,
         );
-        format!("{text}\n{}", self.targets())
-    }
-
-    fn targets(&self) -> Targets {
-        let phases = || self.phases.iter().flat_map(|(_, phases)| phases);
-        let mut targets = Targets::default();
-        let errors: usize = phases().map(|phase| phase.errors).sum();
-        targets.add("no errors", &errors.to_string(), errors == 0);
-        let ratios = phases().map(|phase| phase.undisturbed.p99_ratio);
-        let ratio = ratios.fold(0.0, f64::max);
-        targets.add(
-            &format!("p99 of the calls kept: at most {P99_RATIO_MAX} × that without a change"),
-            &format!("{ratio:.2}"),
-            ratio <= P99_RATIO_MAX,
+        targets.at_most(
+            "the longest call during splits and changes of the leader, ms",
+            100.0,
+            pause_ms,
         );
-        let pauses = phases().filter(|phase| [LEADER_CHANGES, SPLITS].contains(&phase.name));
-        let longest = pauses.map(|phase| phase.longest_ms).fold(0.0, f64::max);
-        targets.add(
-            &format!(
-                "longest call during splits and changes of the leader: at most {PAUSE_MS_MAX} ms"
-            ),
-            &format!("{longest:.0} ms"),
-            longest <= PAUSE_MS_MAX,
-        );
-        targets
     }
 }

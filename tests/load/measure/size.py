@@ -18,7 +18,7 @@ SALES_KEPT = 10
 
 
 def costs(run: Run) -> Costs:
-    masks, fuel, [sites] = morning(run, "masks"), morning(run, "fuel"), run.report("sites")["runs"]
+    masks, fuel, [sites] = morning(run, "masks"), morning(run, "fuel"), run.report("sites")["gateways"]
     return Costs(
         masks=customer(masks),
         fuel=customer(fuel),

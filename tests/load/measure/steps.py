@@ -42,11 +42,6 @@ class Step:
         return self.check(read_report(directory)) if exit_code in self.tool.exit_codes else f"exit code {exit_code}"
 
 
-def bench(name: str) -> Tool:
-    cargo = ("cargo", "bench", "--locked", "--profile", "release", "--workspace", "--bench", name)
-    return Tool((*cargo, "--no-run"), (*cargo, "--"))
-
-
 def binary(name: str, **more: Any) -> Tool:
     return Tool(("cargo", "build", "--locked", "--release", "--workspace", "--bin", name), (f"{TARGET}/release/{name}",), **more)
 
@@ -80,6 +75,8 @@ def check_lateness(delays: list[Any]) -> str | None:
 
 
 MORNING = binary("quorate-morning", exit_codes=(0, 1))
+CARGO_BENCH = ("cargo", "bench", "--locked", "--profile", "release", "--workspace", "--bench", "bench")
+BENCH = Tool((*CARGO_BENCH, "--no-run"), (*CARGO_BENCH, "--"))
 CHAOS = binary("quorate-chaos", report_flag="--report={}/chaos.json")
 PEERS = Tool(
     ("cargo", "build", "--locked", "--release", "--manifest-path=tests/load/peers/Cargo.toml", f"--target-dir={TARGET}/peers"),
@@ -107,15 +104,15 @@ STEPS = [
         "curves --limits nodes,gateways --search-from 400 --multiples 1,2,5 --runs 1 --measure-seconds 20 --no-audit",
         check_curves,
     ),
-    Step("terminals", 1, bench("terminals"), ""),
-    Step("sites", 2, bench("sites"), "--sites 533000 --roles apart --step-days 0"),
-    Step("restore", 7, bench("recovery"), "sizes --people 1000000,5000000"),
+    Step("terminals", 1, BENCH, "terminals"),
+    Step("sites", 2, BENCH, "sites --sites 533000 --roles apart --step-days 0"),
+    Step("restore", 7, BENCH, "restore --people 1000000,5000000"),
     Step("chaos", 3, CHAOS, f"--kinds {FAULTS} --alone --steps 9 --seed 1 --allow-slow"),
     Step("zones", 3, CHAOS, "--profile zones --kinds far-zone,lossy-line,cut-zone,slow-disk --steps 4 --seed 1"),
     Step("peers", 12, PEERS, "--peers quorate,postgres-front --loads sales,separate,checks,fuel --vehicles 5000 --seconds 3"),
-    Step("growth", 6, bench("growth"), "--seconds 3", check_growth),
-    Step("population", 5, bench("population"), "--millions 1,20"),
-    Step("register", 5, bench("register"), "--rows 1000000 --seconds 5"),
-    Step("portal", 1, bench("portal"), "--holders 20000 --seconds 4"),
-    Step("feed", 2, bench("statements"), "--rounds 3 --seconds 4"),
+    Step("growth", 6, BENCH, "growth --seconds 3", check_growth),
+    Step("population", 5, BENCH, "population --millions 1,20"),
+    Step("register", 5, BENCH, "register --rows 1000000 --seconds 5"),
+    Step("portal", 1, BENCH, "portal --holders 20000 --seconds 4"),
+    Step("feed", 2, BENCH, "statements --rounds 3 --seconds 4"),
 ]

@@ -36,24 +36,15 @@ Few clients are expensive, because a sale then has a log entry of its own.
 
 
 def peers(report: Any) -> str:
-    rounds = {(row["load"], row["system"]): row["rounds"] for row in report["rows"]}
+    rows = {(row["load"], row["system"]): row for row in report["rows"]}
 
-    def figure(load: str, system: str, name: str) -> float:
-        return float(median(it[name] for it in rounds[load, system]))
-
-    def cells(load: str) -> list[str]:
-        own = figure(load, "quorate", "per_second")
-        tail = p99(figure(load, "quorate", "p99_ms"), int(own * report["seconds"]))
-        return [load, whole(own), f"{figure(load, 'quorate', 'p50_ms'):.1f} ms", tail, *compared(load, own)]
-
-    def compared(load: str, own: float) -> list[str]:
-        if (load, "postgres-front") not in rounds:
-            return ["not measured", ""]
-        other = figure(load, "postgres-front", "per_second")
-        return [whole(other), f"{own / other:.2f}"]
+    def cells(own: Any) -> list[str]:
+        rate, other = own["per_second"], rows.get((own["load"], "postgres-front"))
+        compared = [whole(other["per_second"]), f"{rate / other['per_second']:.2f}"] if other else ["not measured", ""]
+        return [own["load"], whole(rate), f"{own['p50_ms']:.1f} ms", p99(own["p99_ms"], int(rate * report["seconds"])), *compared]
 
     heading = ["load", "Quorate, a second", "median", "p99", "PostgreSQL, a second", "ratio"]
-    return table(heading, map(cells, dict.fromkeys(load for load, _ in rounds)))
+    return table(heading, (cells(row) for row in report["rows"] if row["system"] == "quorate"))
 
 
 def growth(report: Any) -> str:
@@ -74,9 +65,9 @@ def population(report: Any) -> str:
 
 
 def other_work(run: Run) -> str:
-    register, feed, [sites] = run.report("register"), run.report("feed"), run.report("sites")["runs"]
+    register, feed, sites = run.report("register"), run.report("feed"), run.report("sites")["steps"]
     rows, steps = whole(register["rows"]), {step["name"]: step for step in register["steps"]}
-    many, of_sites = whole(sites["sites"]), dict(sites["steps"])
+    many, of_sites = whole(sites[0]["sites"]), {step["name"]: step for step in sites}
     work = {
         f"an import of a register with {rows} rows": steps["import"],
         "a complete file that changes every row": steps["complete file"],
@@ -94,7 +85,7 @@ def other_work(run: Run) -> str:
 
 
 def connected_systems(portal: Any, feed: Any) -> str:
-    off, _, read = map(median, feed["throughput"])
+    off, _, read = (median(mode["sales_per_second"]) for mode in feed["throughput"])
     return (
         f"A portal with 64 calls at once registers {whole(portal['registrations_per_second'])} holders a second. "
         f"While the feed is on and read, a cluster sells {read / off:.2f} times as much as without it."

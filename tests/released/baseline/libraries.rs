@@ -7,7 +7,7 @@ mod vendor;
 use std::{collections::BTreeSet, process::Command};
 
 use anyhow::{Context as _, Result, ensure};
-use quorate_client::{Context, Delta, TIME_LIMIT};
+use quorate_client::{Context, StockQuantity, TIME_LIMIT};
 use quorate_harness::{cluster::ClusterOptions, need, with_cluster};
 
 use super::{facts::Facts, manual, own_file, program, record, source_file};
@@ -54,10 +54,6 @@ pub(super) fn rust_facts() -> Facts {
 fn named_in_manual(ending: &str, is_in_language: fn(&str) -> bool) -> Result<BTreeSet<String>> {
     let mut named = BTreeSet::new();
     for (path, text) in manual::pages()? {
-        // That page describes earlier releases.
-        if path == "docs/reference/releases.md" {
-            continue;
-        }
         let code =
             manual::code(&text).filter(|code| path.ends_with(ending) || is_in_language(code));
         // A word in a string literal names no item.
@@ -125,9 +121,8 @@ fn the_vendors_pump_sells() {
         let (id, product) = (|| pump.new_request_id(), "kerosene".parse()?);
         pump.receive_stock(id(), product, 600, TIME_LIMIT).await?;
         pump.set_held(id(), product, 12, TIME_LIMIT).await?;
-        let less = Delta::Less("0.5".parse()?);
-        pump.change_decimal_held(id(), product, less, TIME_LIMIT)
-            .await?;
+        let less = StockQuantity::parse("-0.5").context("a quantity")?;
+        pump.change_held(id(), product, less, TIME_LIMIT).await?;
         let products = pump.stock(TIME_LIMIT).await?.products;
         let exact = products.iter().find_map(|stock| stock.decimal.as_ref());
         ensure!(

@@ -18,7 +18,6 @@ pub mod browser;
 pub mod certificate;
 pub mod clock;
 pub mod compare;
-pub mod copies;
 pub mod python;
 pub mod scene;
 pub mod transcript;

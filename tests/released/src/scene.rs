@@ -43,6 +43,9 @@ pub const CA_FILE: &str = "ca/ca.pem";
 /// The lines of history that belong into [`CA_FILE`]. Fixtures before release 1.1.0 lack them.
 pub const TRUST_HISTORY: &str = "secrets/trust-history";
 
+/// The variable that lets a node migrate its cluster. A scene sets it, and releases ignore it.
+pub const MIGRATE: &str = "QUORATE_MIGRATE";
+
 /// Stands for the scene's directory in commands and answers.
 const DIRECTORY: &str = "$DIR";
 
@@ -119,6 +122,9 @@ impl Scene {
             for (name, value) in &variables {
                 process.environment(name, value);
             }
+        }
+        for node in &mut scene.cluster.nodes {
+            node.environment(MIGRATE, "true");
         }
         // The disks remember the last change, so a server without it would report that its keys went back.
         if !scene.setup.is_new && root.join(TRUST_HISTORY).exists() {

@@ -38,6 +38,15 @@ const CORRECTIONS: &[(&str, &str)] = &[
         "terminal sell 5001201000009 --qty 1 --request-id 5e1ea5ed-0000-4000-8000-000000001401 --on-paper",
         r#".output.objections was [], and is ["OVER_LIMIT"]"#,
     ),
+    // 0.2.0 counted no denied checks. Its disks are migrated before the till makes these five.
+    (
+        "admin report daily --from 2020-03-09 --to 2020-06-03",
+        r#".output[1].denials was [], and is [{"count":5,"reason":"DENIAL_REASON_OVER_LIMIT"}]"#,
+    ),
+    (
+        "admin program shadow-counts mask",
+        ".output.rules[0].evaluated was 17, and is 22",
+    ),
     // A new import was stored with the plain hash of its file.
     (
         "admin register imports --program fuel",
@@ -148,15 +157,18 @@ fn is_correction(command: &str, difference: &str) -> bool {
         .any(|(corrected, start)| command == *corrected && difference.starts_with(start))
 }
 
-/// A proposed change is numbered by the version of the cluster view, and a restore now takes one more version to store its date.
-fn is_next_number(difference: &str) -> bool {
+/// A proposed change is numbered by the version of the cluster view, which a restore, a migration and a missing node raise.
+fn is_later_number(difference: &str) -> bool {
     let paths = [
         ".output.awaits_approval was ",
         ".output.changes[0].number was ",
+        ".output.changes[1].number was ",
     ];
     let numbers = paths.iter().find_map(|path| difference.strip_prefix(path));
     let numbers = numbers.and_then(|it| it.split_once(", and is "));
-    numbers.is_some_and(|(was, is)| was.parse().is_ok_and(|was: u64| is.parse() == Ok(was + 1)))
+    numbers.is_some_and(
+        |(was, is)| matches!((was.parse::<u64>(), is.parse()), (Ok(was), Ok(is)) if was < is),
+    )
 }
 
 /// Releases up to 1.2.0 told the public the exact stock, and the minute of each sale. The terminals' answers have those figures.
@@ -218,7 +230,7 @@ impl Transcript {
             } else {
                 exchange.repeat(scene).await?
             };
-            found.retain(|difference| !(self.setup.is_new && is_next_number(difference)));
+            found.retain(|difference| !is_later_number(difference));
             if !found.is_empty() {
                 let (shows, by, command) = (&exchange.shows, &exchange.by, &exchange.command);
                 report += &format!("\n{shows}\n  {by}: {command}\n    {}", found.join("\n    "));

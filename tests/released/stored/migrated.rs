@@ -1,6 +1,6 @@
 //! The disks of release 2891c27, converted by `quorate migrate disks`, and that release's other files as they are.
 
-use std::{fs, path::Path, process::Command};
+use std::fs;
 
 use anyhow::{Context as _, ensure};
 use quorate_released::{
@@ -11,8 +11,10 @@ use quorate_released::{
 };
 use serde_json::Value;
 
-use super::{finish_upgrade, fixture};
-use crate::PROGRAM;
+use super::{
+    disks::{await_latest_version, kill_during_migration},
+    ensure_refused, fixture, listing,
+};
 
 #[tokio::test]
 async fn a_disks_converted_together() -> anyhow::Result<()> {
@@ -123,8 +125,9 @@ async fn check(groups: &[&[u16]]) -> anyhow::Result<()> {
         edit(&scene, &format!("node-{node}/node.toml"), &[data_dir])?;
     }
     let checked = async {
+        kill_during_migration(&mut scene).await?;
         scene.start().await?;
-        finish_upgrade(&scene).await?;
+        await_latest_version(&scene).await?;
         transcript.check(&scene).await?;
         programs_are_those_of_the_old_files(&scene).await?;
         waiting_slips_are_recorded_once(&scene).await?;
@@ -178,8 +181,7 @@ async fn waiting_slips_are_recorded_once(scene: &Scene) -> anyhow::Result<()> {
 
 /// The old disks, and a gateway that names its secrets as the old release did.
 async fn lay_out() -> anyhow::Result<(Transcript, Scene)> {
-    let directory = fixture("a");
-    let mut transcript = Transcript::load(&directory.join("stopped.jsonl"))?;
+    let (mut transcript, scene) = super::lay_out("a", "stopped.jsonl").await?;
     // That release's vouchers get no ration any more.
     transcript
         .exchanges
@@ -187,7 +189,6 @@ async fn lay_out() -> anyhow::Result<(Transcript, Scene)> {
     for exchange in &mut transcript.exchanges {
         stabilise(&mut exchange.answer, transcript.setup.opens_at);
     }
-    let scene = Scene::lay_out(Path::new(PROGRAM), &directory, transcript.setup.clone()).await?;
     let old_keys = [
         ("voucher_keys = ", "# voucher_keys = "),
         (
@@ -229,14 +230,6 @@ async fn succeeds(scene: &Scene, by: &str, command: &str) -> anyhow::Result<Valu
     Ok(answer["output"].take())
 }
 
-fn ensure_refused(answer: &Value, words: &str) -> anyhow::Result<()> {
-    ensure!(
-        answer["code"] == 2 && answer.to_string().contains(words),
-        "{answer}"
-    );
-    Ok(())
-}
-
 fn edit(scene: &Scene, file: &str, changes: &[(&str, &str)]) -> anyhow::Result<()> {
     let path = scene.cluster.path(file);
     let mut text = fs::read_to_string(&path)?;
@@ -245,14 +238,4 @@ fn edit(scene: &Scene, file: &str, changes: &[(&str, &str)]) -> anyhow::Result<(
         text = text.replace(old, new);
     }
     Ok(fs::write(path, text)?)
-}
-
-/// The name, size and time of change of everything in a directory.
-fn listing(dir: &Path) -> anyhow::Result<Vec<u8>> {
-    let found = Command::new("find")
-        .arg(dir)
-        .args(["-printf", "%p %s %T@\n"])
-        .output()?;
-    ensure!(found.status.success() && !found.stdout.is_empty());
-    Ok(found.stdout)
 }

@@ -1,17 +1,21 @@
 //! Today's build opens what releases have stored, and answers as they did. `tests/released/README.md` describes the fixtures.
 
 mod answers;
-mod copies;
+mod disks;
 mod migrated;
 mod protos;
 mod rows;
 
-use std::path::{Path, PathBuf};
+use std::{
+    path::{Path, PathBuf},
+    process::Command,
+};
 
 use anyhow::ensure;
-use quorate_core::version::SUPPORTED;
-use quorate_proto::admin::GetStatusResponse;
-use quorate_released::scene::{OPERATOR, Scene};
+use quorate_released::{scene::Scene, transcript::Transcript};
+use serde_json::Value;
+
+use crate::PROGRAM;
 
 /// The directory of a release's fixture.
 fn fixture(release: &str) -> PathBuf {
@@ -19,21 +23,29 @@ fn fixture(release: &str) -> PathBuf {
     root.join("tests/released").join(release)
 }
 
-/// Raises the cluster version to the latest one. Opening the disks must not have done that.
-async fn finish_upgrade(scene: &Scene) -> anyhow::Result<()> {
-    let (cluster, latest) = (&scene.cluster, SUPPORTED.last.get());
-    let have_joined = async |status: &GetStatusResponse| {
-        let upgrade = status.upgrade.as_ref();
-        upgrade.is_some_and(|it| it.nodes.iter().all(|node| node.last == latest))
-    };
-    let status = cluster.await_status("all have joined", have_joined).await?;
-    let opened_at = status.upgrade.unwrap_or_default().cluster_version;
-    ensure!(opened_at < latest, "the version rose by itself");
+/// The questions in a file of a fixture, and the files that they are about. No process runs yet.
+async fn lay_out(release: &str, file: &str) -> anyhow::Result<(Transcript, Scene)> {
+    let directory = fixture(release);
+    let transcript = Transcript::load(&directory.join(file))?;
+    let scene = Scene::lay_out(Path::new(PROGRAM), &directory, transcript.setup.clone()).await?;
+    Ok((transcript, scene))
+}
 
-    let finished = scene.ask(OPERATOR, "admin upgrade finish").await?;
-    let version = &finished["output"]["cluster_version"];
-    ensure!(version == latest, "{finished}");
-    let is_named = async |status: &GetStatusResponse| !status.founding.is_empty();
-    cluster.await_status("it has a founding", is_named).await?;
+fn ensure_refused(answer: &Value, words: &str) -> anyhow::Result<()> {
+    ensure!(
+        answer["code"] == 2 && answer.to_string().contains(words),
+        "{answer}"
+    );
     Ok(())
+}
+
+/// The name, size and time of change of everything in a directory, except for the lock of a running node.
+fn listing(dir: &Path) -> anyhow::Result<Vec<u8>> {
+    let found = Command::new("find")
+        .arg(dir)
+        .args(["-mindepth", "1", "!", "-name", "RUNNING"])
+        .args(["-printf", "%p %s %T@\n"])
+        .output()?;
+    ensure!(found.status.success() && !found.stdout.is_empty());
+    Ok(found.stdout)
 }

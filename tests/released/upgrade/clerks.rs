@@ -10,7 +10,7 @@ use std::{
 
 use anyhow::{Context as _, anyhow, ensure};
 use data_encoding::HEXLOWER;
-use quorate_check::facts::Totals;
+use quorate_check::history::Totals;
 use quorate_harness::{citizens, cli::Cli, cluster::Cluster, shelves::drained};
 
 use crate::trial::Builds;

@@ -3,7 +3,6 @@
 #![forbid(unsafe_code)]
 
 mod clerks;
-mod closed_shard;
 mod leaders;
 mod scenarios;
 mod timer;
@@ -30,8 +29,7 @@ struct Options {
     /// Only this scenario [default: all]
     #[arg(long, value_enum)]
     scenario: Option<Scenario>,
-    /// Only under this ration program: the id of a shipped one, or a file [default: 100 units a week, and then lk-fuel-2026 if the
-    /// release can run it]
+    /// Only under this ration program: the id of a shipped one, or a file [default: 100 units a week, and then lk-fuel-2026]
     #[arg(long, value_name = "ID|FILE")]
     scheme: Option<String>,
 }
@@ -46,8 +44,6 @@ enum Scenario {
     Refills,
     /// Back up a new cluster with the old binary, and restore it
     Timer,
-    /// Let the release close a shard after an update of time zone rules, and open it with the new build
-    ClosedShard,
 }
 
 #[tokio::main]
@@ -76,14 +72,13 @@ async fn main() -> anyhow::Result<()> {
             Scenario::Leaders => under_load(&builds, program.as_ref(), leaders::run).await?,
             Scenario::Refills => under_load(&builds, program.as_ref(), scenarios::refills).await?,
             Scenario::Timer => timer::run(&builds).await?,
-            Scenario::ClosedShard => closed_shard::run(&builds).await?,
         }
     }
     println!("passed");
     Ok(())
 }
 
-/// Plays a scenario. If no program is chosen, plays it again with fuel where the release takes that program.
+/// Plays a scenario. If no program is chosen, plays it again with fuel.
 async fn under_load(
     builds: &Builds,
     program: Option<&Program>,
@@ -93,10 +88,8 @@ async fn under_load(
         let played = scenario(&mut trial).await;
         trial.finish(played).await
     };
-    let trial = Trial::start(builds, program).await?;
-    let also_with_fuel = program.is_none() && trial.takes_every_program();
-    play(trial).await?;
-    if also_with_fuel {
+    play(Trial::start(builds, program).await?).await?;
+    if program.is_none() {
         println!("== again, under {FUEL}");
         play(Trial::start(builds, Some(&scheme::read(FUEL)?)).await?).await?;
     }

@@ -1,11 +1,12 @@
 //! What an operator does to a cluster that starts with the old build.
 
-use std::{fs, os::unix::fs::PermissionsExt as _};
-
 use anyhow::ensure;
-use quorate_harness::rolling::{
-    Which::{self, Gateway, Node},
-    stop,
+use quorate_harness::{
+    archive::Archive,
+    rolling::{
+        Which::{self, Gateway, Node},
+        stop,
+    },
 };
 use quorate_proto::admin::GetStatusResponse;
 
@@ -21,18 +22,9 @@ const SNAPSHOT: &str = "installing a snapshot";
 
 /// The steps of the page on upgrading, with a return before the end.
 pub(crate) async fn rolling(trial: &mut Trial) -> anyhow::Result<()> {
-    let key = trial.cluster.path("backup-key");
-    fs::write(&key, "5a".repeat(32))?;
-    fs::set_permissions(&key, fs::Permissions::from_mode(0o600))?;
-    let backups = trial.cluster.path("backups");
-    let archive = [&backups.to_string_lossy(), "--key", &key.to_string_lossy()].map(str::to_owned);
-    let backup = |build, command| {
-        let archive = archive.iter().map(String::as_str);
-        let arguments: Vec<&str> = ["backup", command].into_iter().chain(archive).collect();
-        trial.admin(build, &arguments)
-    };
-    backup(Old, "create")?;
-    backup(New, "verify")?;
+    let archive = Archive::new(&trial.cluster)?;
+    trial.admin(Old, &archive.arguments(&["backup", "create"]))?;
+    trial.admin(New, &archive.arguments(&["backup", "verify"]))?;
     trial.admin(Old, &["verify"])?;
     let before = trial.admin(Old, &["upgrade", "status"])?;
 
@@ -52,7 +44,6 @@ pub(crate) async fn rolling(trial: &mut Trial) -> anyhow::Result<()> {
 
 /// Each build is sent snapshots by the other one, and the old build takes over disks that the new one has created.
 pub(crate) async fn refills(trial: &mut Trial) -> anyhow::Result<()> {
-    trial.admin(Old, &["upgrade", "hold"])?;
     // A new replica of a shard that was split always needs a snapshot.
     trial.admin(Old, &["shard", "split", "--until", "4", "--watch"])?;
     trial.restart(Gateway(0), New).await?;
@@ -95,11 +86,6 @@ pub(crate) async fn finish(trial: &mut Trial) -> anyhow::Result<()> {
     let finished = trial.admin(New, &["upgrade", "finish"])?;
     let is_latest = finished["cluster_version"] == finished["nodes"][0]["last"];
     ensure!(is_latest, "the upgrade has not finished: {finished}");
-    // Each leader learns of the version by itself, a moment later.
-    trial.sell().await?;
-    // A cluster that was founded before version 7 has budgets only now.
-    trial.cluster.lift_desk_budgets().await?;
-    trial.upgraded_at_ms = Some(trial.cluster.env.unix_ms());
     trial.sell().await
 }
 

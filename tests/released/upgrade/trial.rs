@@ -12,11 +12,11 @@ use quorate_harness::{
     cluster::{Cluster, ClusterOptions},
     judge::judge_round,
     rolling::{self, Which, check_calls},
-    scheme::{OperatorCalls, Scheme},
+    scheme::Scheme,
     shelves::Shelves,
     workload::{Workload, WorkloadOptions},
 };
-use quorate_proto::{ids::ClusterVersion, program::Program};
+use quorate_proto::{admin::GetStatusResponse, program::Program};
 use serde_json::Value;
 
 use crate::clerks::Clerks;
@@ -64,10 +64,6 @@ impl Builds {
 pub(crate) struct Trial {
     pub(crate) cluster: Cluster,
     pub(crate) builds: Builds,
-    /// The cluster version with which the old build has founded the cluster.
-    first_version: ClusterVersion,
-    /// When the upgrade was finished, Unix milliseconds.
-    pub(crate) upgraded_at_ms: Option<i64>,
     shelves: Shelves,
     workload: Workload,
     clerks: Clerks,
@@ -82,16 +78,14 @@ impl Trial {
             ..ClusterOptions::new(&builds.old.to_string_lossy()).gateways(2)
         };
         let mut cluster = Cluster::start(options).await?;
-        let status = cluster.cli().run(0, &["admin", "upgrade", "status"])?;
-        let version = status["cluster_version"]
-            .as_u64()
-            .context("no cluster version")?;
-        let first_version = ClusterVersion::new(version.try_into()?);
-        let mut scheme = Scheme::install(&mut cluster, program).await?;
-        // Operators make the calls of the old build throughout.
-        if first_version < ClusterVersion::SIXTH {
-            scheme.operator_calls = OperatorCalls::Earlier;
-        }
+        // Release 1.2.0 founds a cluster at version 1, and raises the version a moment later. Today's nodes refuse the disks until then.
+        let has_risen = async |_: &GetStatusResponse| {
+            let upgrade = cluster.cli().run(0, &["admin", "upgrade", "status"]);
+            upgrade.is_ok_and(|upgrade| upgrade["cluster_version"] == upgrade["nodes"][0]["last"])
+        };
+        let what = "the cluster has the version of its release";
+        cluster.await_status(what, has_risen).await?;
+        let scheme = Scheme::install(&mut cluster, program).await?;
         let load = WorkloadOptions {
             call_time_limit: CALL_TIME_MAX,
             ..WorkloadOptions::with_slips(45)
@@ -101,15 +95,8 @@ impl Trial {
             clerks: Clerks::start(&cluster, builds)?,
             workload: Workload::under(&scheme, &cluster, load).await?,
             builds: builds.clone(),
-            first_version,
-            upgraded_at_ms: None,
             cluster,
         })
-    }
-
-    /// Whether the old build knows cards, classes and decimals.
-    pub(crate) fn takes_every_program(&self) -> bool {
-        self.first_version >= ClusterVersion::FIFTH
     }
 
     /// Restarts a process with this build, and lets the terminals sell.
@@ -138,12 +125,7 @@ impl Trial {
         let mut cluster = self.cluster;
         let judged = async {
             played?;
-            let mut history = self.workload.finish().await?;
-            if self.first_version < ClusterVersion::SIXTH {
-                history.add_earlier_version();
-            } else if self.first_version == ClusterVersion::SIXTH {
-                history.add_sixth_version(self.upgraded_at_ms.unwrap_or(i64::MAX));
-            }
+            let history = self.workload.finish().await?;
             check_calls(&history)?;
             let of_clerks = self.clerks.finish(&cluster).await?;
             self.shelves.judge(&cluster, &history).await?;

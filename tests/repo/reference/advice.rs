@@ -36,11 +36,6 @@ const TABLE_OPTIONS: &str = "only a table that was opened with these options get
 const EXCEPTIONS: &[(&str, &str, &str)] = &[
     (
         "CHANGELOG.md",
-        "has --bootstrap",
-        "an earlier release's entry",
-    ),
-    (
-        "CHANGELOG.md",
         "has no command `release`",
         "says that it is gone",
     ),
@@ -66,21 +61,6 @@ const EXCEPTIONS: &[(&str, &str, &str)] = &[
     ),
     ("CHANGELOG.md", "has --not-now", "says that it is gone"),
     ("CHANGELOG.md", "has --lang", "says that it is gone"),
-    (
-        "docs/reference/upgrading-from-0.1.md",
-        "has --grounds",
-        "says that it is gone",
-    ),
-    (
-        "docs/reference/upgrading-from-0.1.md",
-        "has --lang",
-        "says that it is gone",
-    ),
-    (
-        "docs/reference/releases.md",
-        "`0.1.0`",
-        "the output of a command",
-    ),
     (
         "docs/internals/benchmarks.md",
         "named here",
@@ -112,32 +92,12 @@ const EXCEPTIONS: &[(&str, &str, &str)] = &[
         "it calls another `find`",
     ),
     (
-        "deploy/cli/tables/src/table/dialect/days.rs",
-        " is missing in ",
-        TABLE_OPTIONS,
-    ),
-    (
-        "deploy/cli/tables/src/table/dialect/numbers.rs",
-        " is missing in ",
-        TABLE_OPTIONS,
-    ),
-    (
-        "deploy/cli/tables/src/table/dialect/survey.rs",
-        " is missing in ",
-        TABLE_OPTIONS,
-    ),
-    (
         "deploy/cli/tables/src/table/dialect/suspects.rs",
         " is missing in ",
         TABLE_OPTIONS,
     ),
     (
         "deploy/cli/tables/src/table/dialect/columns.rs",
-        " is missing in ",
-        TABLE_OPTIONS,
-    ),
-    (
-        "deploy/cli/tables/src/table/dialect/date_cells.rs",
         " is missing in ",
         TABLE_OPTIONS,
     ),

@@ -59,7 +59,7 @@ const FILES: [File; 7] = [
     },
     File {
         name: "context",
-        root: "ContextKeys",
+        root: "ContextFile",
         constants: &[
             "gateway/client/src/national_id.rs",
             "proto/link/src/set_clock.rs",

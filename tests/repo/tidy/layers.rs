@@ -200,19 +200,14 @@ const LAYERS: &[Layer] = &[
     Layer {
         name: "quorate-workload",
         // Only its tests read program files.
-        may_use: &[
-            "quorate-proto",
-            "quorate-client",
-            "quorate-check",
-            "quorate-policy",
-        ],
+        may_use: &["quorate-proto", "quorate-client", "quorate-policy"],
         never: &["openraft", "rocksdb", "clap", "tonic", "rand"],
     },
     Layer {
         name: "quorate-trial",
         may_use: &[
+            "quorate-driver",
             "quorate-archive",
-            "quorate-check",
             "quorate-client",
             "quorate-core",
             "quorate-tables",
@@ -230,7 +225,7 @@ const LAYERS: &[Layer] = &[
     },
     Layer {
         name: "quorate-check",
-        may_use: &["quorate-proto", "quorate-client"],
+        may_use: &["quorate-proto", "quorate-workload"],
         never: &["openraft", "rocksdb", "tonic", "tokio"],
     },
     Layer {
@@ -266,13 +261,25 @@ const LAYERS: &[Layer] = &[
         never: &["openraft", "rocksdb", "tonic"],
     },
     Layer {
-        name: "quorate-peers",
+        name: "quorate-driver",
         may_use: &[],
+        never: &["openraft", "rocksdb", "tonic"],
+    },
+    Layer {
+        name: "quorate-meter",
+        may_use: &["quorate-driver"],
+        never: &["openraft", "rocksdb", "tonic"],
+    },
+    Layer {
+        name: "quorate-peers",
+        may_use: &["quorate-driver", "quorate-meter"],
         never: &["openraft", "rocksdb"],
     },
     Layer {
         name: "quorate-harness",
         may_use: &[
+            "quorate-driver",
+            "quorate-meter",
             "quorate-setup",
             "quorate-proto",
             "quorate-link",
@@ -320,17 +327,6 @@ const LAYERS: &[Layer] = &[
         never: &["openraft", "rocksdb"],
     },
     Layer {
-        name: "quorate-storm",
-        may_use: &[
-            "quorate-proto",
-            "quorate-link",
-            "quorate-client",
-            "quorate-check",
-            "quorate-harness",
-        ],
-        never: &["openraft", "rocksdb"],
-    },
-    Layer {
         name: "quorate-morning",
         may_use: &[
             "quorate-proto",
@@ -341,7 +337,9 @@ const LAYERS: &[Layer] = &[
             "quorate-policy",
             "quorate-workload",
             "quorate-harness",
-            "quorate-storm",
+            "quorate-chaos",
+            "quorate-driver",
+            "quorate-meter",
         ],
         never: &["openraft", "rocksdb"],
     },
@@ -397,7 +395,7 @@ const LAYERS: &[Layer] = &[
 ];
 
 /// Finds dependencies that the crate's layer does not allow. Any crate's tests may also use the test harness, the
-/// fault injection, the crowds and the decoder tests.
+/// fault injection, the measurements and the decoder tests.
 pub(crate) fn dependencies(manifest: &SourceFile) -> Vec<Finding> {
     let table: toml::Table = manifest.text.parse().expect("manifests are valid TOML");
     let Some(name) = table
@@ -421,7 +419,8 @@ pub(crate) fn dependencies(manifest: &SourceFile) -> Vec<Finding> {
                 "quorate-harness",
                 "quorate-chaos",
                 "quorate-released",
-                "quorate-storm",
+                "quorate-driver",
+                "quorate-meter",
                 "quorate-scenarios",
                 "quorate-battery",
             ];

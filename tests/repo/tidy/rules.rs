@@ -101,7 +101,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "ipnet",
-        places: &["proto/link/src/proxies/"],
+        places: &["proto/link/src/proxies/", "proto/link/src/shares"],
     },
     ForeignCrate {
         name: "opentelemetry",
@@ -148,6 +148,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
             "gateway/server/access/src/admission/",
             "gateway/server/http/src/http1",
             "gateway/server/public/src/",
+            "proto/link/src/client/tunnel",
             "proto/link/src/monitoring/",
         ],
     },
@@ -201,7 +202,7 @@ const FOREIGN_CRATES: &[ForeignCrate] = &[
     },
     ForeignCrate {
         name: "csv",
-        places: COMMANDS,
+        places: &["deploy/cli/", "gateway/server/public/src/v1/formats.rs"],
     },
     ForeignCrate {
         name: "calamine",

@@ -1,4 +1,5 @@
 //! Only one file of `node/core`, and one of the gateway, decides by the cluster version. All other code asks their named switches.
+//! Only the ledger's replay, the migration and the readers of backups know a version that nodes no longer serve.
 
 use crate::{
     report,
@@ -12,12 +13,11 @@ const SWITCHES: [&str; 2] = [
     "gateway/server/view/src/versions.rs",
 ];
 
-/// These handle versions as data, and choose no behaviour: one says from which version on a command may be in the log, one
-/// raises the version of the cluster, and one says which version a method needs.
-const BOOKKEEPING: [&str; 3] = [
+/// These handle versions as data, and choose no behaviour: one says from which version on a command may be in the log, and one
+/// raises the version of the cluster.
+const BOOKKEEPING: [&str; 2] = [
     "node/core/src/version.rs",
     "node/core/src/system/upgrade.rs",
-    "gateway/server/access/src/methods/table.rs",
 ];
 
 const COMPARISONS: [&str; 6] = ["<", "<=", "==", "!=", ">=", ">"];
@@ -39,6 +39,42 @@ fn only_the_switches_compare_cluster_versions() {
         &format!(
             "Add a switch to one of {SWITCHES:?} that is named after the behaviour, and ask that."
         ),
+    );
+}
+
+/// The versions before the first one that nodes serve.
+const UNSERVED: [&str; 7] = [
+    "FIRST", "SECOND", "THIRD", "FOURTH", "FIFTH", "SIXTH", "SEVENTH",
+];
+
+/// The last four are types and rules that the ledger's replay shares with gateways.
+const REPLAYING: [&str; 7] = [
+    "node/core/",
+    "node/src/migrate/",
+    "deploy/cli/backup-format/",
+    "proto/src/version.rs",
+    "proto/src/cluster.rs",
+    "proto/src/register/import.rs",
+    "proto/src/register/update.rs",
+];
+
+#[test]
+fn only_the_replay_names_a_version_that_is_not_served() {
+    let mut found = Vec::new();
+    for file in files(&["deploy", "gateway", "node", "proto"], &["rs"]) {
+        if file.is_test() || REPLAYING.iter().any(|path| file.path.starts_with(path)) {
+            continue;
+        }
+        for (line, text) in (1..).zip(file.production_code().lines()) {
+            let mut names = text.split("ClusterVersion::").skip(1);
+            if names.any(|name| UNSERVED.iter().any(|old| name.starts_with(old))) {
+                found.push(file.at(line, text.trim()));
+            }
+        }
+    }
+    report(
+        found,
+        "A cluster that serves has version 8 or later. Delete the code for earlier ones.",
     );
 }
 

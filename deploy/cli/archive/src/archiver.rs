@@ -23,7 +23,7 @@ use std::{
 };
 
 use futures_util::future::LocalBoxFuture;
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use quorate_backup_format::{Archive, BackupError, Collector, LogStart, Tenants};
 use quorate_client::context::PurposeName;
 use quorate_common::{
@@ -245,12 +245,6 @@ async fn resume(
 impl Archiver {
     fn is_ending(&self) -> bool {
         self.is_ending.load(Ordering::Relaxed)
-    }
-}
-
-impl Inbox {
-    fn received(&self) -> MutexGuard<'_, Received> {
-        self.received.lock()
     }
 }
 

@@ -124,7 +124,7 @@ impl Copying<'_> {
     /// Copies the shards that are left. Returns the settings that were read last.
     async fn copy_left(&self, status: &GetStatusResponse) -> Result<ClusterSettings, Failure> {
         let left = self.left(status);
-        // One call for all shards would get a standalone copy, on which the archiver cannot replay the log.
+        // Each node can copy at the same time. A gateway of 1.2.0 would also answer one call for all shards with a reduced copy.
         let calls = left.len().min(status.nodes.len()).clamp(1, CALLS_MAX);
         let settings = RefCell::default();
         let copied = (0..calls).map(async |call| {

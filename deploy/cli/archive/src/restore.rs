@@ -27,12 +27,12 @@ use quorate_core::{
 use quorate_link::Env;
 use quorate_proto::{
     admin::{
-        GetStatusRequest, GetStatusResponse, GetUpgradeRequest, Health, RestoreBackupRequest,
-        RestoreStart, ShardPart, VerifyResponse, restore_backup_request::Step,
+        GetStatusRequest, GetStatusResponse, Health, RestoreBackupRequest, RestoreStart, ShardPart,
+        VerifyResponse, restore_backup_request::Step,
     },
     backup::{self, BackupId, RestoreStep, StoredRow},
     encoding,
-    ids::{ClusterVersion, ShardId},
+    ids::ShardId,
     pepper::Peppers,
     ring::RingRange,
 };
@@ -230,12 +230,7 @@ async fn fill(
 
     let manifest = &recovery.base().manifest;
     let bar = progress::counter("rows restored", manifest.rows(), context.output);
-    let upgrade = context
-        .admin(GetUpgradeRequest {}, AdminClient::get_upgrade)
-        .await?
-        .upgrade;
-    let version = ClusterVersion::new(upgrade.unwrap_or_default().cluster_version);
-    let mut redistribution = Redistribution::new(shards, version);
+    let mut redistribution = Redistribution::new(shards);
     let (mut placed, mut reapplied) = (Vec::new(), Reapplied::default());
     let mut add = async |shard: ShardId, key: &[u8], value: &[u8]| {
         let added = redistribution.add(key, value, &mut placed);
@@ -419,7 +414,5 @@ async fn have_programs(operator: &Operator, context: &CliContext) -> Result<bool
     let status = status.await?;
     let mut programs = status.programs.iter();
     let everywhere = programs.all(|program| program.shards_current == program.shards_total);
-    // Gateways of earlier releases show a restore only in `detail`. The programs arrive when it is complete.
-    let is_complete = status.detail.is_empty() || !status.programs.is_empty();
-    Ok(!status.being_restored && is_complete && everywhere)
+    Ok(!status.being_restored && everywhere)
 }

@@ -5,10 +5,10 @@ mod progress_file;
 use std::{mem, time::Duration};
 
 use indicatif::ProgressBar;
-use quorate_client::{AdminClient, AdminError, Operator, Verification};
+use quorate_client::{AdminError, Operator, Verification};
 use quorate_common::{context::CliContext, exit::Failure, ui::progress};
 use quorate_proto::admin::{
-    RunVerificationRequest, StockDifference, VerificationProgress, VerifyRequest, VerifyResponse,
+    RunVerificationRequest, StockDifference, VerificationProgress, VerifyResponse,
     run_verification_response::Event,
 };
 
@@ -84,12 +84,7 @@ impl Follower<'_> {
         let time_limit = self.context.full_read_time_limit();
         let (mut interruptions, mut furthest) = (0, 0);
         loop {
-            let verification = match operator.verification(&self.saved, time_limit).await {
-                Err(AdminError::Rejected(rejection)) if rejection.reason.is_none() => {
-                    return self.in_one_call(operator).await;
-                }
-                opened => opened?,
-            };
+            let verification = operator.verification(&self.saved, time_limit).await?;
             let error = match self.read(verification).await? {
                 Ok(found) => return Ok(found),
                 Err(error) => error,
@@ -137,27 +132,6 @@ impl Follower<'_> {
                 self.write()?;
             }
         }
-    }
-
-    /// Verifies with a gateway of an earlier release.
-    async fn in_one_call(&self, operator: &Operator) -> Result<Found, Failure> {
-        let context = self.context;
-        self.bar.finish_and_clear();
-        let notice = async {
-            context.env.sleep(progress::STALL_TIME).await;
-            context.output.print_progress(STILL_COMPARING);
-            std::future::pending().await
-        };
-        let (method, time_limit) = (AdminClient::verify, context.full_read_time_limit());
-        let result = tokio::select! {
-            biased;
-            result = operator.call(VerifyRequest {}, method, time_limit) => result?,
-            never = notice => never,
-        };
-        Ok(Found {
-            result,
-            more_differences: Vec::new(),
-        })
     }
 
     fn show(&mut self, progress: VerificationProgress) {

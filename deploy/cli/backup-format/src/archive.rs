@@ -84,22 +84,6 @@ impl Archive {
         self.read(BACKUPS, &newest).await
     }
 
-    /// The newest backup that was complete at this time, Unix milliseconds: it has nothing that happened later.
-    ///
-    /// # Errors
-    /// There is none, or its manifest cannot be used.
-    pub async fn backup_at(&self, at_ms: i64) -> Result<Backup, BackupError> {
-        for name in self.backup_names().await?.iter().rev() {
-            let backup = self.read(BACKUPS, name).await?;
-            if backup.manifest.created_at_ms() <= at_ms {
-                return Ok(backup);
-            }
-        }
-        Err(BackupError::NotFound(
-            "backup that is old enough".to_owned(),
-        ))
-    }
-
     /// Finds out before a long copy whether the archive can be used with this key.
     ///
     /// # Errors
@@ -163,14 +147,18 @@ impl Archive {
     /// The rows of a data file.
     pub(crate) async fn rows(&self, id: &ContentId) -> Result<Vec<StoredRow>, BackupError> {
         let file = data_file(id);
-        let Some(bytes) = self.store.read(&file).await? else {
-            return Err(BackupError::Missing { file });
-        };
+        let bytes = self.needed(&file).await?;
         let (found, content) = self.open(Kind::Data, &file, &bytes)?;
         if found != *id {
             return Err(BackupError::Damaged { file });
         }
         rows::read(&content).map_err(|fault| BackupError::Unreadable { file, fault })
+    }
+
+    /// The bytes of a file that must exist.
+    pub(crate) async fn needed(&self, file: &str) -> Result<Vec<u8>, BackupError> {
+        let bytes = self.store.read(file).await?;
+        bytes.ok_or_else(|| BackupError::Missing { file: file.into() })
     }
 
     /// Writes a data file, unless it is there and undamaged. Returns what identifies it, and the bytes written.

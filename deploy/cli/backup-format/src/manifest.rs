@@ -49,8 +49,7 @@ pub struct ShardCopy {
     /// Its data files, in key order.
     #[n(6)]
     pub(crate) files: Vec<ContentId>,
-    /// The cluster version of its rows, from version 7 on. The releases of earlier versions refuse a manifest with this field, and
-    /// must read the backups that are made during an upgrade. There, only the shard's own facts name the version.
+    /// The cluster version of its rows. In the backups of earlier releases, only the shard's own facts may name the version.
     #[n(7)]
     pub(crate) version: Option<ClusterVersion>,
 }

@@ -175,15 +175,13 @@ async fn read_heads(archive: &Archive, base: &Base) -> Result<Backup, BackupErro
 
 /// Returns the size of the file, bytes.
 async fn authenticate(archive: &Archive, file: &str, what: &Needed) -> Result<u64, BackupError> {
-    let name = || file.to_owned();
-    let bytes = archive.store.read(file).await?;
-    let bytes = bytes.ok_or_else(|| BackupError::Missing { file: name() })?;
+    let bytes = archive.needed(file).await?;
     let is_the_named = match what {
         Needed::Data(id) => archive.open(Kind::Data, file, &bytes)?.0 == *id,
         Needed::Segment(name) => archive.open_segment(*name, &bytes).map(|_| true)?,
     };
     if !is_the_named {
-        return Err(BackupError::Damaged { file: name() });
+        return Err(BackupError::Damaged { file: file.into() });
     }
     Ok(bytes.len() as u64)
 }

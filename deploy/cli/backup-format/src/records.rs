@@ -34,9 +34,7 @@ impl Archive {
     ) -> Result<Option<R>, BackupError> {
         for name in self.record_names::<R>().await?.into_iter().rev() {
             let file = format!("{}/{name}", R::FOLDER);
-            let Some(bytes) = self.store.read(&file).await? else {
-                return Err(BackupError::Missing { file });
-            };
+            let bytes = self.needed(&file).await?;
             let (_, content) = self.open(R::KIND, &file, &bytes)?;
             match encoding::decode::<(u64, R)>("record", &content) {
                 Err(fault) => return Err(BackupError::Unreadable { file, fault }),

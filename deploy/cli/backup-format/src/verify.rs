@@ -1,6 +1,6 @@
 //! Reads backups, and verifies them without a cluster.
 
-use quorate_core::{CoreError, checkpoint::Summarizer, codec, keys::StateKind, ledger::ShardFacts};
+use quorate_core::{CoreError, checkpoint::Summarizer, codec, keys::StateKind, ledger::ShardMeta};
 use quorate_proto::{
     backup::StoredRow,
     counts::ShardSummary,
@@ -91,7 +91,7 @@ fn version_in(rows: &[StoredRow]) -> Option<ClusterVersion> {
         .find(|it| StateKind::of(&it.key) == Some(StateKind::Facts))?;
     codec::decode(&facts.value)
         .ok()
-        .map(|it: ShardFacts| it.version)
+        .map(|it: ShardMeta| it.version)
 }
 
 /// Adds the shard to an error about one of its rows.

@@ -1,11 +1,8 @@
 //! Writes the copy of one shard.
 
-use quorate_core::{CoreError, checkpoint::RowDigest, codec, keys::StateKind, ledger::ShardFacts};
+use quorate_core::{CoreError, checkpoint::RowDigest, codec, keys::StateKind, ledger::ShardMeta};
 use quorate_proto::{
-    backup::StoredRow,
-    encoding::DecodeError,
-    ids::{ClusterVersion, ShardId},
-    storage::AppliedPoint,
+    backup::StoredRow, encoding::DecodeError, ids::ShardId, storage::AppliedPoint,
 };
 
 use crate::{
@@ -22,7 +19,7 @@ pub struct ShardWriter<'a> {
     rows: u64,
     digest: RowDigest,
     log_index: u64,
-    facts: ShardFacts,
+    facts: ShardMeta,
     bytes_written: u64,
 }
 
@@ -38,7 +35,7 @@ impl Archive {
             rows: 0,
             digest: RowDigest::default(),
             log_index: 0,
-            facts: ShardFacts::default(),
+            facts: ShardMeta::default(),
             bytes_written: 0,
         }
     }
@@ -93,7 +90,7 @@ impl ShardWriter<'_> {
             rows: self.rows,
             digest: self.digest.finish(),
             files: self.files,
-            version: Some(self.facts.version).filter(|it| *it > ClusterVersion::SIXTH),
+            version: Some(self.facts.version),
         };
         Ok((copy, self.bytes_written))
     }

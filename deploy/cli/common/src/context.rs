@@ -8,19 +8,26 @@ use std::{
 
 use clap::Args;
 use jiff::tz::TimeZone;
+use prost::Name;
 use quorate_client::{
-    AdminClient, Connection, ConnectionOptions, Context, Operator, Rpc, Terminal,
+    AdminClient, AdminError, Connection, ConnectionOptions, Context, NationalId, Operator, Pages,
+    Rpc, Streaming, Terminal,
 };
 use quorate_link::{Env, TlsClient};
-use quorate_proto::ids::ProgramId;
+use quorate_proto::{
+    admin::{GetHolderRequest, GetHolderResponse, GetStatusRequest, GetStatusResponse},
+    ids::ProgramId,
+    v1::ProgramSummary,
+};
 
 use crate::{
     context_file::{self, DEMO_CONTEXT},
-    exit::Failure,
+    exit::{Exit, Failure},
     expiry::Expiry,
     log_format::LogFormat,
     ui::{
-        output::{Format, Output},
+        counter::Counter,
+        output::{Format, Output, Painter, Style},
         time::{self, Span},
     },
 };
@@ -118,10 +125,7 @@ impl CliContext {
 
     /// The time of the cluster, which may have a clock of its own; Unix milliseconds.
     pub fn now_ms(&self) -> i64 {
-        match self.file.value.clock {
-            Some(clock) => self.env.on_set_clock(clock.into()).unix_ms(),
-            None => self.env.unix_ms(),
-        }
+        self.file.on_cluster_clock(&self.env).unix_ms()
     }
 
     /// With a context file that the command line does not name. `time_limit` is for one call.
@@ -141,6 +145,15 @@ impl CliContext {
             replaced_gateways: Vec::new(),
             warned: Mutex::default(),
         })
+    }
+
+    /// Writes the answers of this program.
+    pub const fn counter<'a>(&'a self, program: &'a ProgramSummary) -> Counter<'a> {
+        Counter {
+            program,
+            zone: &self.time_zone,
+            painter: self.output.painter(),
+        }
     }
 
     /// `named`, or the context's program.
@@ -252,6 +265,50 @@ impl CliContext {
     ) -> Result<Answer, Failure> {
         let operator = self.operator()?;
         Ok(operator.change(request, method, self.time_limit).await?)
+    }
+
+    /// Makes a call as the operator that reads many records, and is answered in pages.
+    pub async fn pages<Message: Clone + Send + Sync, Page: Send>(
+        &self,
+        request: Message,
+        method: impl for<'a> Rpc<'a, AdminClient, Message, Streaming<Page>>,
+    ) -> Result<Pages<Page, AdminError>, Failure> {
+        let (operator, time_limit) = (self.operator()?, self.full_read_time_limit());
+        Ok(operator.pages(request, method, time_limit).await?)
+    }
+
+    /// The status of the cluster, as the operator sees it.
+    pub async fn status(&self) -> Result<GetStatusResponse, Failure> {
+        self.admin(GetStatusRequest {}, AdminClient::get_status)
+            .await
+    }
+
+    /// A holder's row, limits and balance. The call counts as a look-up at the help desk.
+    pub async fn holder(
+        &self,
+        id: &NationalId,
+        program: ProgramId,
+    ) -> Result<GetHolderResponse, Failure> {
+        let request = GetHolderRequest {
+            citizen: Some(id.to_message()),
+            program: program.to_string(),
+        };
+        self.admin(request, AdminClient::get_holder).await
+    }
+
+    /// Ends a command with a message of the contract, as JSON or as the text that `render` returns.
+    pub fn show(
+        &self,
+        message: &impl Name,
+        render: impl FnOnce(Painter) -> String,
+    ) -> Result<Exit, Failure> {
+        self.output.print_message(message, render)?;
+        Ok(Exit::Ok)
+    }
+
+    /// As [`Self::show`], with a text that reports a success.
+    pub fn done(&self, message: &impl Name, text: &str) -> Result<Exit, Failure> {
+        self.show(message, |painter| painter.paint(Style::Good, text))
     }
 
     /// The time limit of a call that reads every record.

@@ -12,7 +12,7 @@ pub const DEMO_CONTEXT: &str = "quorate-demo/context.toml";
 /// Reads a context, with the same advice on mistakes as for the other configuration files.
 pub fn load(path: &Path) -> Result<Context, Failure> {
     let keys = config_file::parse_toml(path, &config_file::read_text(path)?)?;
-    Ok(Context::of_keys(keys, path)?)
+    Ok(Context::new(keys, path)?)
 }
 
 impl From<ContextError> for Failure {

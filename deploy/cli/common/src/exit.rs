@@ -40,6 +40,16 @@ impl Exit {
             false => Self::Denied,
         }
     }
+
+    /// For a command that works through a file, and may have to leave out parts of it.
+    pub const fn complete(is_complete: bool) -> Self {
+        if is_complete { Self::Ok } else { Self::Usage }
+    }
+
+    /// For a verification.
+    pub const fn verified(is_sound: bool) -> Self {
+        if is_sound { Self::Ok } else { Self::Difference }
+    }
 }
 
 /// For `--help`.
@@ -101,6 +111,12 @@ impl Failure {
         }
     }
 
+    /// Puts what the failure means for the command in front of its cause.
+    pub fn with_effect(mut self, effect: &str) -> Self {
+        self.what = format!("{effect}: {}", self.what);
+        self
+    }
+
     /// Whether a gateway has refused the caller's certificate, which says nothing about the cluster's health.
     pub fn is_about_own_certificate(&self) -> bool {
         use RefusedCertificate::{Ours, OursOutOfDate, OursRevoked};
@@ -112,11 +128,6 @@ impl Failure {
     /// Whether a guard of the help desk has stopped an operator who has the role for the call.
     pub fn is_from_guard(&self) -> bool {
         is_from_guard(self.reason, &self.what)
-    }
-
-    /// Whether the gateway is of a release that lacks the call.
-    pub fn is_unknown_call(&self) -> bool {
-        self.what.contains(UNKNOWN_CALL)
     }
 
     /// As `-o json` prints it.
@@ -329,9 +340,8 @@ impl From<ImportError> for Failure {
     fn from(error: ImportError) -> Self {
         let sites = counted(error.sites_done, "site");
         let refused = matches!(error.source, AdminError::Rejected(_));
-        let cause = Self::from(error.source);
-        let what = format!("the import stopped after {sites}: {}", cause.what);
-        let failure = Self { what, ..cause };
+        let failure =
+            Self::from(error.source).with_effect(&format!("the import stopped after {sites}"));
         match refused {
             true => failure,
             false => failure.next("run the import again: existing sites stay"),

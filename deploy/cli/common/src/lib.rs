@@ -11,7 +11,6 @@ pub mod expiry;
 pub mod files;
 pub mod hazard;
 pub mod keys;
-mod log_filter;
 pub mod log_format;
 pub mod process;
 pub mod quantity;

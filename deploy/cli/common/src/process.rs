@@ -1,7 +1,7 @@
 //! This process: log, runtime, signals, parent.
 
 use std::{
-    env, fmt,
+    env,
     io::{self, IsTerminal as _},
     sync::Arc,
 };
@@ -23,7 +23,6 @@ use tracing_subscriber::EnvFilter;
 
 use crate::{
     exit::{Exit, Failure},
-    log_filter,
     log_format::LogFormat,
     streams,
 };
@@ -55,7 +54,7 @@ pub fn traceparent() -> Option<TraceParent> {
 
 /// Logs to stderr.
 pub fn log_to_stderr(filter: &str, format: LogFormat) -> Result<(), Failure> {
-    let filter: EnvFilter = log_filter::with_moved_modules(filter)
+    let filter: EnvFilter = filter
         .parse()
         .map_err(|error| Failure::usage(format!("--log {filter:?} is no filter: {error}")))?;
     let log = tracing_subscriber::fmt()
@@ -196,22 +195,15 @@ pub fn end_with_parent(parent: Option<u32>) -> Result<(), Failure> {
 }
 
 /// This process may open fewer files than it needs.
-#[derive(Debug)]
+#[derive(Debug, thiserror::Error)]
+#[error(
+    "this process may open only {limit} files and needs {needed}: set LimitNOFILE={needed} in its systemd unit, or \
+     run `ulimit -n {needed}` as root before it starts"
+)]
 pub struct FewOpenFiles {
     /// How many files this process may have open.
     pub limit: usize,
     needed: usize,
-}
-
-impl fmt::Display for FewOpenFiles {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self { limit, needed } = self;
-        write!(
-            f,
-            "this process may open only {limit} files and needs {needed}: set LimitNOFILE={needed} in its systemd unit, or \
-             run `ulimit -n {needed}` as root before it starts"
-        )
-    }
 }
 
 /// Raises this process's limit of open files as far as the system allows. Fails if that is less than `needed`.
@@ -232,15 +224,6 @@ pub fn raise_open_files(needed: usize) -> Result<(), FewOpenFiles> {
     match limit < needed {
         true => Err(FewOpenFiles { limit, needed }),
         false => Ok(()),
-    }
-}
-
-/// Sends SIGTERM to a process, if it still runs.
-pub fn terminate(pid: u32) {
-    if let Some(pid) = i32::try_from(pid).ok().and_then(Pid::from_raw)
-        && let Err(error) = rustix::process::kill_process(pid, Signal::TERM)
-    {
-        tracing::debug!(%error, "the process had ended already");
     }
 }
 

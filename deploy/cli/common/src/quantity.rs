@@ -13,7 +13,7 @@ use quorate_proto::{
 
 use crate::{
     exit::Failure,
-    ui::{counter::with_unit, output::thousands},
+    ui::output::{thousands, with_unit},
 };
 
 /// A quantity of a product. The cluster checks the limits.

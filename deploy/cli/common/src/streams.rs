@@ -33,7 +33,7 @@ pub fn detach(format: LogFormat, env: &Env) -> Result<(), Failure> {
     let queue = |stream: BorrowedFd<'_>| {
         let file = stream.try_clone_to_owned().map(File::from);
         let warning = move |text: &str| format.line(Level::WARN, text);
-        file.and_then(|file| LogQueue::start_with_format(file, warning, env))
+        file.and_then(|file| LogQueue::start(file, warning, env))
             .map_err(|error| Failure::unexpected(format!("cannot start the log: {error}")))
     };
     let queues = Queues {

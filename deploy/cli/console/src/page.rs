@@ -143,7 +143,8 @@ impl Console {
         });
         let connections_max = limits::CONSOLE_CONNECTIONS_MAX;
         let listener = Listener::new(listener, Arc::default(), env.clone());
-        http1::serve(handler, listener, connections_max, env, shutdown).await;
+        let options = http1::Options::new(connections_max, None);
+        http1::serve(handler, listener, options, env, shutdown).await;
     }
 }
 

@@ -1,12 +1,9 @@
 //! Reads the list `allow` of a rule.
 
-use quorate_proto::{
-    ids::{ClassId, ProductId},
-    program::{Allowance, Limit, LimitError, Period},
-};
+use quorate_proto::program::{Allowance, Limit, LimitError, Period};
 
 use crate::{
-    draft::{LOWER_CASE_ID, date, each, with_values},
+    draft::{date, each, parse_id, with_values},
     goods::decimal,
     name_or::{NameOr, Section},
     remark::Remark,
@@ -89,14 +86,8 @@ fn limit(
             NameOr::Name(name) => named_period(name)?,
             NameOr::Section(per) => period(per, is_written("per.from"), doubts)?,
         },
-        classes: each(&entry.classes, "for", |class| {
-            ClassId::parse(class)
-                .map_err(|error| format!("`for`: {class:?} {error}; {LOWER_CASE_ID}"))
-        })?,
-        products: each(&entry.of, "of", |product| {
-            ProductId::parse(product)
-                .map_err(|error| format!("`of`: {product:?} {error}; {LOWER_CASE_ID}"))
-        })?,
+        classes: each(&entry.classes, "for", |class| parse_id("`for`:", class))?,
+        products: each(&entry.of, "of", |product| parse_id("`of`:", product))?,
     })
 }
 

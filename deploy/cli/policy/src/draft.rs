@@ -1,12 +1,15 @@
 //! Turns the texts of a program file into a draft, and notes what is written there but does not arrive in it.
 
+use std::fmt::Display;
+use std::str::FromStr;
+
 use jiff::{
     civil::{Date, DateTime},
     tz::{TimeZone, TimeZoneDatabase},
 };
 use quorate_common::ui::{moment::Moment, time::parse_date};
 use quorate_proto::{
-    ids::{GroundId, ProgramId, RuleId, SiteType},
+    ids::{ProgramId, RuleId, SiteType},
     limits::LABEL_BYTES_MAX,
     program::{
         BirthYearLimit, BirthYears, Digits, Limit, OwnSite, ProgramDraft, ProxyGround, Rotation,
@@ -166,15 +169,11 @@ fn rule(
         })?,
         rotation: entry.rotation.as_ref().map(rotation).transpose()?,
         single_visit: entry.visit == Visit::Single,
-        site_types: each(&entry.site_types, "site_types", |text| {
-            SiteType::parse(text).map_err(|error| format!("`site_types`: {error}, not {text:?}"))
-        })?,
+        site_types: site_types(&entry.site_types, "site_types")?,
         proxies: each(&entry.proxies, "proxies", |proxy| {
             let born = proxy.born.as_deref();
             Ok(ProxyGround {
-                id: GroundId::parse(&proxy.ground).map_err(|error| {
-                    format!("proxy ground {:?} {error}; {LOWER_CASE_ID}", proxy.ground)
-                })?,
+                id: parse_id("proxy ground", &proxy.ground)?,
                 born: born.map_or(Ok(BirthYears::default()), years)?,
                 note: label(&proxy.note),
             })
@@ -364,6 +363,20 @@ pub(super) fn with_values(
 /// The index of the first item that equals an earlier one.
 pub(super) fn first_repeat<T: PartialEq>(items: &[T]) -> Option<usize> {
     (1..items.len()).find(|index| items[..*index].contains(&items[*index]))
+}
+
+/// Reads the id of a class, a product or a ground. `what` begins the error.
+pub(super) fn parse_id<Id: FromStr<Err: Display>>(what: &str, text: &str) -> Result<Id, String> {
+    let id = text.parse();
+    id.map_err(|error| format!("{what} {text:?} {error}; {LOWER_CASE_ID}"))
+}
+
+/// Reads the list of types of site at `key`.
+pub(super) fn site_types(texts: &[String], key: &str) -> Result<Vec<SiteType>, Remark> {
+    let name = key.trim_start_matches("own_site.");
+    each(texts, key, |text| {
+        SiteType::parse(text).map_err(|error| format!("`{name}`: {error}, not {text:?}"))
+    })
 }
 
 /// Reads the items of the list at `key`.

@@ -2,13 +2,13 @@
 
 use quorate_proto::{
     id_scheme::{CheckDigit, DefinedScheme, IdScheme, SchemeError},
-    ids::{ClassId, GroundId},
+    ids::ClassId,
     limits::{CLASSES_MAX, DEFINED_SCHEMES_MAX, EXCEPTIONS_MAX},
     program::{CardUse, Exception},
 };
 
 use crate::{
-    draft::{LOWER_CASE_ID, each, first_repeat},
+    draft::{each, first_repeat, parse_id},
     name_or::{NameOr, Section},
     remark::Remark,
     schema::{CardsEntry, ExceptionEntry, SchemeEntry, WeightedEntry},
@@ -99,13 +99,9 @@ fn check(entry: &NameOr<WeightedEntry>) -> Result<CheckDigit, String> {
 
 pub(super) fn classes(names: &[String]) -> Result<Vec<ClassId>, Remark> {
     let classes = each(names, "classes", |name| {
-        match ClassId::parse(name) {
-        Ok(class) if class == ClassId::other() => Err(
-            "`classes`: `other` is built in, for holders who are not in the register; leave it out here".to_owned(),
-        ),
-        Ok(class) => Ok(class),
-        Err(error) => Err(format!("`classes`: {name:?} {error}; {LOWER_CASE_ID}")),
-    }
+        let built_in = "`classes`: `other` is built in, for holders who are not in the register; leave it out here";
+        let class = Some(parse_id("`classes`:", name)?).filter(|class| *class != ClassId::other());
+        class.ok_or_else(|| built_in.to_owned())
     })?;
     few_and_distinct("classes", &classes, CLASSES_MAX)?;
     Ok(classes)
@@ -113,11 +109,8 @@ pub(super) fn classes(names: &[String]) -> Result<Vec<ClassId>, Remark> {
 
 pub(super) fn exceptions(entries: &[ExceptionEntry]) -> Result<Vec<Exception>, Remark> {
     let exceptions = each(entries, "exceptions", |entry| {
-        let name = &entry.ground;
         Ok(Exception {
-            ground: GroundId::parse(name).map_err(|error| {
-                format!("`exceptions`: the ground {name:?} {error}; {LOWER_CASE_ID}")
-            })?,
+            ground: parse_id("`exceptions`: the ground", &entry.ground)?,
             lifts_limits: entry.lifts_limits,
         })
     })?;

@@ -1,12 +1,9 @@
 //! The key `own_site` of a rule: reading it, and saying it in words.
 
-use quorate_proto::{
-    ids::{ClassId, GroundId, SiteType},
-    program::OwnSite,
-};
+use quorate_proto::program::OwnSite;
 
 use crate::{
-    draft::{LOWER_CASE_ID, each, with_values},
+    draft::{each, parse_id, site_types, with_values},
     name_or::{NameOr, Section},
     remark::Remark,
     schema::{OwnSiteEntry, RuleEntry},
@@ -43,20 +40,11 @@ pub(super) fn read(
         &is_written,
     )?;
     let classes = each(&section.classes, "own_site.for", |text| {
-        ClassId::parse(text)
-            .map_err(|error| format!("`own_site`: the class {text:?} {error}; {LOWER_CASE_ID}"))
+        parse_id("`own_site`: the class", text)
     })?;
-    let site_types = each(
-        &section.except_site_types,
-        "own_site.except_site_types",
-        |text| {
-            SiteType::parse(text)
-                .map_err(|error| format!("`except_site_types`: {error}, not {text:?}"))
-        },
-    )?;
+    let site_types = site_types(&section.except_site_types, "own_site.except_site_types")?;
     let grounds = each(&section.except_grounds, "own_site.except_grounds", |text| {
-        GroundId::parse(text)
-            .map_err(|error| format!("`own_site`: the ground {text:?} {error}; {LOWER_CASE_ID}"))
+        parse_id("`own_site`: the ground", text)
     })?;
     Ok(Some(OwnSite::new(classes, site_types, grounds)))
 }

@@ -194,7 +194,7 @@ pub(crate) struct RuleEntry {
     #[serde(default)]
     pub(crate) site_types: Vec<String>,
     /// Whether holders must buy at the site that the register names for them: "required", "none", or a section that says for whom and
-    /// with which exceptions. A holder without a site may buy anywhere. Needs cluster version 8. Default: none.
+    /// with which exceptions. A holder without a site may buy anywhere. Default: none.
     pub(crate) own_site: Option<NameOr<OwnSiteEntry>>,
     /// The grounds on which somebody may buy for another person, at most `PROXIES_MAX`. The sale counts against the
     /// recipient's ration. Default: nobody may.

@@ -7,7 +7,7 @@ use quorate_common::{context::CliContext, exit::Failure};
 use quorate_proto::{
     admin::{
         self, GetProgramVersionRequest, ListProgramsRequest, ListProgramsResponse,
-        PutProgramRequest, PutProgramResponse, PutSupplementedProgramRequest,
+        PutProgramRequest, PutProgramResponse,
     },
     ids::ProgramId,
     program::Program,
@@ -55,14 +55,11 @@ impl Stored {
     }
 }
 
-/// The gateway's list. One of an earlier release names no default, and uses the first program.
+/// The gateway's list.
 pub async fn listed(context: &CliContext) -> Result<ListProgramsResponse, Failure> {
-    let method = AdminClient::list_programs;
-    let mut listed = context.admin(ListProgramsRequest {}, method).await?;
-    if let (true, Some(first)) = (listed.default_program.is_empty(), listed.programs.first()) {
-        listed.default_program.clone_from(&first.id);
-    }
-    Ok(listed)
+    context
+        .admin(ListProgramsRequest {}, AdminClient::list_programs)
+        .await
 }
 
 /// An earlier version of a program; `None`: the one before `current`.
@@ -98,38 +95,26 @@ pub async fn earlier(
     read(program, answer.supplement.as_ref())
 }
 
-/// Sends `wanted` to a cluster that has `current`. A program without a supplement goes by the call that every release knows.
+/// Adds a program, or replaces it by this version.
 pub async fn put(
-    (current, wanted): (Option<&Program>, &Program),
+    wanted: &Program,
     expected_version: u64,
     immediate: bool,
     operator: &Operator,
     time_limit: Duration,
 ) -> Result<PutProgramResponse, Failure> {
+    let supplement = wanted.supplement();
+    if supplement.is_some() {
+        operator.require_upgraded_gateways(time_limit).await?;
+    }
     let request = PutProgramRequest {
         program: Some(wanted.into()),
         expected_version,
         immediate,
+        supplement: Some(supplement.unwrap_or_default()),
     };
-    if !needs_supplement(current, wanted) {
-        return Ok(operator
-            .change(request, AdminClient::put_program, time_limit)
-            .await?);
-    }
-    let supplemented = PutSupplementedProgramRequest {
-        request: Some(request),
-        supplement: wanted.supplement(),
-    };
-    let method = AdminClient::put_supplemented_program;
-    Ok(operator.change(supplemented, method, time_limit).await?)
-}
-
-/// Whether only `PutSupplementedProgram` can replace `current` by `wanted`.
-pub fn needs_supplement(current: Option<&Program>, wanted: &Program) -> bool {
-    current
-        .into_iter()
-        .chain([wanted])
-        .any(|it| it.supplement().is_some())
+    let put = operator.change(request, AdminClient::put_program, time_limit);
+    Ok(put.await?)
 }
 
 /// The version of a program that a change would put; `None`: it is another kind of change, or this build cannot read it.

@@ -5,11 +5,11 @@ pub(crate) mod options;
 
 use std::fmt::Display;
 
-use jiff::Timestamp;
-use quorate_proto::limits::DAY_MS;
+use quorate_common::ui::time;
 use quorate_proto::program::{
     BirthYears, Digits, Program, Rotation, RotationDigit, Rule, RuleState, WindowKind,
 };
+use quorate_proto::{limits::DAY_MS, time::timestamp};
 
 const WEEKDAYS: [&str; 7] = ["Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun"];
 
@@ -39,19 +39,15 @@ impl Section {
 /// The program, then its rules.
 pub fn sections(program: &Program) -> Vec<Section> {
     let products = program.products().iter();
-    let products: Vec<_> = products
-        .map(|product| format!("{} ({})", product.id, product.name))
-        .collect();
-    let schemes: Vec<_> = program.id_scheme_names().collect();
-    let holidays: Vec<_> = program.holidays().iter().map(ToString::to_string).collect();
+    let products = products.map(|product| format!("{} ({})", product.id, product.name));
     let erased = format!("after {} days", program.erase_after_ms() / DAY_MS);
     let mut head = Section {
         name: format!("program {}", program.id()),
         facts: vec![
             fact("time zone", program.time_zone()),
-            fact("ID schemes", schemes.join(", ")),
-            fact("products", products.join(", ")),
-            fact("holidays", holidays.join(", ")),
+            fact("ID schemes", joined(program.id_scheme_names())),
+            fact("products", joined(products)),
+            fact("holidays", joined(program.holidays())),
             fact("erased", erased),
         ],
     };
@@ -107,15 +103,18 @@ pub fn listed(items: &[impl Display], conjunction: &str) -> String {
     format!("{} {conjunction} {last}", items.join(", "))
 }
 
+/// "a, b, c".
+fn joined(items: impl IntoIterator<Item: Display>) -> String {
+    let items = items.into_iter().map(|item| item.to_string());
+    items.collect::<Vec<_>>().join(", ")
+}
+
 fn section(program: &Program, rule: &Rule) -> Section {
-    let types: Vec<_> = rule.site_types.iter().map(ToString::to_string).collect();
     let proxies = rule.proxies.iter();
-    let proxies: Vec<_> = proxies
-        .map(|proxy| match proxy.born {
-            born if born == BirthYears::default() => proxy.id.to_string(),
-            born => format!("{} (born {})", proxy.id, years(born)),
-        })
-        .collect();
+    let proxies = proxies.map(|proxy| match proxy.born {
+        born if born == BirthYears::default() => proxy.id.to_string(),
+        born => format!("{} (born {})", proxy.id, years(born)),
+    });
     let noted = rule.proxies.iter().filter(|proxy| !proxy.note.is_empty());
     let notes: Vec<_> = noted
         .map(|proxy| format!("{}: {}", proxy.id, proxy.note))
@@ -123,7 +122,7 @@ fn section(program: &Program, rule: &Rule) -> Section {
     let rotation = rule.rotation.as_ref();
     let proxy_day = match (
         rule.proxy_either_day,
-        rule.allow.is_empty() || !proxies.is_empty(),
+        rule.allow.is_empty() || !rule.proxies.is_empty(),
     ) {
         (true, _) => "either",
         (false, true) => "recipient",
@@ -136,8 +135,8 @@ fn section(program: &Program, rule: &Rule) -> Section {
     facts.extend(ration(program, rule));
     facts.extend([
         fact("rotation", rotation.map_or_else(String::new, whose_day)),
-        fact("site types", types.join(", ")),
-        fact("proxies", proxies.join(", ")),
+        fact("site types", joined(&rule.site_types)),
+        fact("proxies", joined(proxies)),
         fact("proxy notes", notes.join("; ")),
         fact("proxy day", proxy_day),
     ]);
@@ -167,12 +166,10 @@ fn ration(program: &Program, rule: &Rule) -> Vec<Fact> {
         return entries.chain([refused, largest]).collect();
     }
     let others = rule.birth_year_limits.iter();
-    let others: Vec<_> = others
-        .map(|other| format!("{} if born {}", other.limit, years(other.born)))
-        .collect();
+    let others = others.map(|other| format!("{} if born {}", other.limit, years(other.born)));
     vec![
         fact("limit", allow::with_unit(rule.limit, program.unit())),
-        fact("other limits", others.join(", ")),
+        fact("other limits", joined(others)),
         largest,
         fact("window", window(rule.window)),
         fact("visit", if rule.single_visit { "single" } else { "split" }),
@@ -189,13 +186,7 @@ fn state(rule: &Rule) -> &'static str {
 }
 
 fn instant(program: &Program, at_ms: i64) -> String {
-    Timestamp::from_millisecond(at_ms).map_or_else(
-        |_| at_ms.to_string(),
-        |at| {
-            let local = at.to_zoned_datetime(program.zone().clone());
-            local.strftime("%Y-%m-%d %H:%M:%S %:z").to_string()
-        },
-    )
+    time::format(timestamp(at_ms), program.zone(), "%Y-%m-%d %H:%M:%S %:z")
 }
 
 fn window(window: WindowKind) -> String {

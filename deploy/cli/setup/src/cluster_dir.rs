@@ -95,6 +95,12 @@ impl ClusterDir {
         self.directories_in(MACHINES)
     }
 
+    /// The paths of a file in the bundles that have it.
+    pub(crate) fn in_bundles(&self, name: &str) -> Result<Vec<PathBuf>, Failure> {
+        let paths = self.bundles()?.into_iter().map(|bundle| bundle.join(name));
+        Ok(paths.filter(|path| path.exists()).collect())
+    }
+
     /// The directories of bundles and contexts.
     pub(crate) fn holders(&self) -> Result<Vec<PathBuf>, Failure> {
         let terminal = Some(self.path(TERMINAL)).filter(|path| path.is_dir());
@@ -151,7 +157,8 @@ pub(crate) fn command(subcommand: &str, root: &Path) -> String {
 }
 
 /// A path as it is typed into a shell.
-pub(crate) fn shell_word(path: &Path) -> String {
+#[must_use]
+pub fn shell_word(path: &Path) -> String {
     let text = path.display().to_string();
     let is_plain = |it: char| it.is_alphanumeric() || "/._-".contains(it);
     if text.chars().all(is_plain) {

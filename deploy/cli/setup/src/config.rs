@@ -22,4 +22,5 @@ mod tests;
 pub mod tls;
 pub mod traces;
 
+pub(crate) use loaded::load_if_exists;
 pub use loaded::{Loaded, load};

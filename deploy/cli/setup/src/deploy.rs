@@ -144,10 +144,7 @@ pub(crate) fn bundles(dir: &ClusterDir, names: &[String]) -> Result<Vec<Bundle>,
             .next(format!("choose among {}", known.join(", "))));
     }
     paths.retain(|path| names.is_empty() || names.contains(&files::name_of(path)));
-    paths
-        .iter()
-        .map(|path| Bundle::from_directory(path))
-        .collect()
+    Bundle::read_all(&paths)
 }
 
 fn install(bundle: &Bundle, ssh: &str, replace: bool) -> io::Result<Deployed> {

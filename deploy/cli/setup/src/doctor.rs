@@ -63,8 +63,9 @@ pub struct Finding {
 }
 
 /// A subject that is examined.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, strum::IntoStaticStr)]
 #[serde(rename_all = "snake_case")]
+#[strum(serialize_all = "snake_case")]
 pub enum Check {
     /// The keys of the file, and the files that they name.
     Configuration,
@@ -113,25 +114,9 @@ pub enum Verdict {
 }
 
 impl Check {
-    /// The name in the output.
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::Configuration => "configuration",
-            Self::Certificates => "certificates",
-            Self::Ports => "ports",
-            Self::OpenFiles => "open files",
-            Self::Names => "names",
-            Self::Peers => "peers",
-            Self::Clock => "clock",
-            Self::DataDirectory => "data directory",
-            Self::FreeSpace => "free space",
-            Self::SyncTime => "sync time",
-            Self::Languages => "languages",
-            Self::Gateways => "gateways",
-            Self::BackupKey => "backup key",
-            Self::Place => "place",
-            Self::Provider => "provider",
-        }
+    /// Its name for people.
+    pub fn name(self) -> String {
+        <&str>::from(self).replace('_', " ")
     }
 
     fn found(self, verdict: Verdict, detail: impl ToString) -> Finding {

@@ -8,17 +8,14 @@ use std::{
 use quorate_common::{context::CliContext, context_file, exit::Failure, sites_file, table_args};
 use quorate_link::Env;
 use quorate_proto::program::Program;
-use quorate_tables::{
-    Findings, Source,
-    register::{RegisterContext, Repeats, Room},
-};
+use quorate_tables::{Findings, Source};
 use serde::{Deserialize, Serialize};
 
 use crate::{
     cluster_dir::{CONTEXT_FILE, PROGRAM_FILE, SITES_FILES, TERMINAL, shell_word},
     config,
     register_file::{RegisterFile, day_of, unreadable},
-    register_import::{self, Importer, Pass},
+    register_import::{Importer, Pass},
 };
 
 /// In the cluster's directory, if the inventory has tills or a register.
@@ -47,11 +44,7 @@ pub(crate) struct Register {
 impl FirstDay {
     /// That of the cluster's directory `root`.
     pub(crate) fn read(root: &Path) -> Result<Self, Failure> {
-        let path = root.join(FIRST_DAY_FILE);
-        if !path.exists() {
-            return Ok(Self::default());
-        }
-        Ok(config::load::<Self>(&path)?.value)
+        Ok(config::load_if_exists(&root.join(FIRST_DAY_FILE))?.unwrap_or_default())
     }
 
     pub(crate) fn text(&self) -> Result<String, Failure> {
@@ -62,30 +55,31 @@ impl FirstDay {
 }
 
 impl Register {
-    /// Reads the whole table. A bad row or a sign of damage is an error.
-    pub(crate) fn check(&self, program: &Program, env: &Env) -> Result<(), Failure> {
-        let context = RegisterContext {
-            program,
-            scheme: &self.id_scheme,
-            now_ms: env.unix_ms(),
+    /// Reads the whole table, and returns it for an import. A bad row or a sign of damage is an error.
+    pub(crate) fn check(&self, program: &Program, env: &Env) -> Result<RegisterFile, Failure> {
+        let source = Source::file(&self.file).and_then(Source::buffered);
+        let file = RegisterFile {
+            path: self.file.clone(),
+            source: source.map_err(|error| unreadable(&self.file, &error))?,
+            program: program.clone(),
+            scheme: self.id_scheme.clone(),
+            from_line: 1,
+            repeats: Default::default(),
         };
         let mut rows = 0_u64;
         let count = |_| {
             rows += 1;
             ControlFlow::Continue(())
         };
-        let source = self.source()?;
-        let dated = day_of(&self.file, program, context.now_ms);
-        let repeats = Repeats::find(&source, &context, Room::TwoPermits { dated });
-        let findings = repeats.and_then(|it| it.read(source, &context, count));
-        self.accept(&findings.map_err(|error| unreadable(&self.file, &error))?)?;
+        let dated = day_of(&self.file, program, env.unix_ms());
+        self.accept(&file.read_holders(env.unix_ms(), dated, count)?)?;
         if rows == 0 {
             return Err(Failure::usage(format!(
                 "{} has no rows",
                 self.file.display()
             )));
         }
-        Ok(())
+        Ok(file)
     }
 
     /// Imports the table, and returns the number of its rows. Repeating it is safe.
@@ -96,29 +90,16 @@ impl Register {
     ) -> Result<u64, Failure> {
         let env = context.file.on_cluster_clock(&context.env);
         // The table may have changed since the cluster's directory was made.
-        self.check(program, &env)?;
-        let history = register_import::history(program, context).await?;
+        let file = self.check(program, &env)?;
         let importer = Importer {
             context,
-            accepts_additions: history.as_ref().is_some_and(|it| it.accepts_additions),
             dated: day_of(&self.file, program, env.unix_ms()).to_string(),
-            file: RegisterFile {
-                path: self.file.clone(),
-                source: self.source()?,
-                program: program.clone(),
-                scheme: self.id_scheme.clone(),
-                from_line: 1,
-                repeats: Default::default(),
-            },
+            file,
         };
         let mut done = Pass::default();
-        if history.is_some() {
-            let (sha256, plan) = (importer.file.sha256()?, importer.plan(false).await?);
-            let import = importer.begin(&plan, &sha256, false, 0).await?;
-            importer.write(import.number, &plan, &mut done).await?;
-        } else {
-            importer.write_unnumbered(false, &mut done).await?;
-        }
+        let (sha256, plan) = (importer.file.sha256()?, importer.plan(false).await?);
+        let import = importer.begin(&plan, &sha256, false, 0).await?;
+        importer.write(import.number, &plan, &mut done).await?;
         match done.refused.first() {
             None => Ok(done.rows()),
             Some(row) => {
@@ -126,11 +107,6 @@ impl Register {
                 Err(Failure::usage(what).next("correct the table, and run it again"))
             }
         }
-    }
-
-    fn source(&self) -> Result<Source<'static>, Failure> {
-        let source = Source::file(&self.file).and_then(Source::buffered);
-        source.map_err(|error| unreadable(&self.file, &error))
     }
 
     fn accept(&self, findings: &Findings) -> Result<(), Failure> {

@@ -73,20 +73,11 @@ impl Founder {
         .await
     }
 
-    /// Waits until a new cluster has the latest version of its nodes, which it gets when the last of them has registered.
-    pub(crate) async fn await_version(&self) -> Result<(), Failure> {
-        self.until_done(|| async {
-            let (request, method) = (GetUpgradeRequest {}, AdminClient::get_upgrade);
-            let answer = self.operator.call(request, method, self.time_limit).await?;
-            let upgrade = answer.upgrade.unwrap_or_default();
-            let latest = upgrade.nodes.iter().map(|node| node.last).max();
-            if upgrade.held || Some(upgrade.cluster_version) >= latest {
-                return Ok(());
-            }
-            let silent = silent_nodes(&self.status().await?);
-            Err(not_yet(format!(
-                "some node has not joined, or runs an earlier release{silent}"
-            )))
+    /// Waits until every node answers.
+    pub(crate) async fn await_nodes(&self) -> Result<GetStatusResponse, Failure> {
+        self.await_status(|status| {
+            let silent = silent_nodes(status);
+            (!silent.is_empty()).then(|| format!("some node has not joined{silent}"))
         })
         .await
     }
@@ -112,11 +103,8 @@ impl Founder {
         .await
     }
 
-    /// Tells the cluster whether it has an archive. One of an earlier version cannot note that, and works without it.
+    /// Tells the cluster whether it has an archive. If that fails, the cluster still opens.
     pub(crate) async fn expect_archive(&self, expected: bool) {
-        // A node that is down must not keep the cluster from opening.
-        let latest = self.env.timeout(self.time_limit, self.await_version());
-        let _still_earlier = latest.await;
         let request = ExpectArchiveRequest { expected };
         let noted = self
             .operator
@@ -160,7 +148,7 @@ impl Founder {
                 Some(known) if known.shards_current == known.shards_total => return Ok(()),
                 Some(_) => {}
                 None => {
-                    stored::put((None, program), 0, false, &self.operator, self.time_limit).await?;
+                    stored::put(program, 0, false, &self.operator, self.time_limit).await?;
                 }
             }
             Err(not_yet(format!(

@@ -29,8 +29,8 @@ use self::{opening::Opening, plan::Plan};
 use crate::{
     cluster_dir::{
         self, CLUSTER_FILE, CONTEXT_FILE, ClusterDir, DirArg, MACHINES,
-        authority::{self, AUTHORITY_DAYS, CERTIFICATE_DAYS, Issuer, KEY_FILE, TRUST_FILE},
-        secrets::{self, Key, SECRETS, Secrets},
+        authority::{self, AUTHORITY_DAYS, CERTIFICATE_DAYS, Issuer, KEY_FILE},
+        secrets::{self, BACKUP_KEY_FILE, Key, SECRETS, Secrets},
         shell_word,
     },
     config::{self, Loaded, inventory::InventoryFile},
@@ -167,8 +167,6 @@ fn new_cluster(
     env: &Env,
 ) -> Result<Tree, Failure> {
     let mut tree = Tree::default();
-    tree.add(TRUST_FILE, ca.cert_pem());
-    tree.add(KEY_FILE, ca.key_pem());
     tree.add_tree(Path::new(SECRETS), secrets.files());
     tree.add(CLUSTER_FILE, &plan.cluster_text);
 
@@ -187,53 +185,45 @@ fn new_cluster(
         let mut bundle = machine.bundle(&plan.cluster_text, secrets, &mut issuer, env)?;
         if let Some(file) = &machine.archiver {
             let key = backup_key.get_or_insert_with(|| vec![secrets::random_key(env)]);
-            bundle.add_tree(
-                Path::new(""),
-                archiver::bundle(file, &context, key, &mut issuer)?,
-            );
+            file.add_to(&mut bundle, &context, key, &mut issuer)?;
         }
         if let Some(console) = &machine.console {
-            bundle.add_tree(
-                Path::new(""),
-                console::bundle(console, &context, &mut issuer)?,
-            );
+            console.add_to(&mut bundle, &context, &mut issuer)?;
         }
         tree.add_tree(&Path::new(MACHINES).join(&machine.name), bundle);
     }
     if let Some(key) = &backup_key {
-        tree.add_tree(Path::new(SECRETS), archiver::key_file(key));
+        tree.add(
+            Path::new(SECRETS).join(BACKUP_KEY_FILE),
+            secrets::text_of(key),
+        );
     }
 
-    let first = Operator::with_all_roles(&inventory.operator);
-    authority::add_first_operator(first, &context, &mut issuer, &mut tree)?;
-    tree.add_tree(Path::new(""), opening.operators(&context, &mut issuer)?);
-    tree.add_tree(Path::new(""), opening.files(context, ca, secrets, env));
-    for certificate in issuer.issued {
-        tree.add(authority::record_path(&certificate), certificate.pem());
+    for operator in &opening.operators {
+        issuer.add_operator(operator.clone(), &context, &mut tree)?;
     }
+    issuer.finish(
+        Operator::with_all_roles(&inventory.operator),
+        &context,
+        &mut tree,
+    )?;
+    tree.add_tree(Path::new(""), opening.files(context, ca, secrets, env));
     Ok(tree)
 }
 
 /// Each bundle is written whole, so an interrupted run can be repeated.
 fn add(plan: &Plan, dir: &ClusterDir, env: &Env) -> Result<(), Failure> {
     let (ca, secrets) = (dir.authority(KEY_FILE)?, Secrets::read(dir)?);
+    let context = || quorate_common::context_file::load(&dir.path(CONTEXT_FILE));
     for machine in &plan.machines {
         let mut issuer = Issuer::new(&ca, authority::valid_for(dir.certificate_days()?, env));
         let mut bundle = machine.bundle(&plan.cluster_text, &secrets, &mut issuer, env)?;
         if let Some(file) = &machine.archiver {
-            let context = quorate_common::context_file::load(&dir.path(CONTEXT_FILE))?.value;
             let key = archiver::provide_key(dir, env)?;
-            bundle.add_tree(
-                Path::new(""),
-                archiver::bundle(file, &context, &key, &mut issuer)?,
-            );
+            file.add_to(&mut bundle, &context()?.value, &key, &mut issuer)?;
         }
         if let Some(console) = &machine.console {
-            let context = quorate_common::context_file::load(&dir.path(CONTEXT_FILE))?.value;
-            bundle.add_tree(
-                Path::new(""),
-                console::bundle(console, &context, &mut issuer)?,
-            );
+            console.add_to(&mut bundle, &context()?.value, &mut issuer)?;
         }
         successor::accept_operators_of(&dir.former_ids, &mut bundle)?;
         issuer.issued.iter().try_for_each(|it| dir.record(it))?;

@@ -150,13 +150,7 @@ pub fn cluster(cluster_id: &str, shards: u32, founders: &[NodeFile]) -> ClusterF
         shards,
         purpose: PurposeName::Trial,
         initial_nodes: founders.iter().map(entry).collect(),
-        replicas: None,
-        leader_zones: None,
-        replace_silent_nodes_minutes: None,
-        step_pause_ms: None,
-        split_above_mib: None,
-        split_above_sales_per_second: None,
-        clock: None,
+        ..ClusterFile::default()
     }
 }
 

@@ -12,6 +12,9 @@ pub fn failure(error: NodeError) -> Failure {
         NodeError::Listen { .. } => {
             Failure::usage(text).next("choose another address, or stop what uses it")
         }
+        NodeError::NeedsMigration(..) => {
+            Failure::usage(text).next("see docs/operating/old-data.md")
+        }
         NodeError::Disk(_) => Failure::usage(text).next("check data_dir"),
         NodeError::Owner { dir, user, .. } => {
             Failure::usage(text).next(format!("as root: chown -R {user} {}", dir.display()))

@@ -136,8 +136,7 @@ pub(crate) async fn found(
         _ => failure,
     })?;
     let was_open = is_opened(noted.as_deref());
-    let mut bundles = dir.bundles()?.into_iter();
-    let has_archiver = bundles.any(|bundle| bundle.join(ARCHIVER_FILE).exists());
+    let has_archiver = !dir.in_bundles(ARCHIVER_FILE)?.is_empty();
     if !was_open && (has_archiver || dir.path(NO_ARCHIVE_FILE).exists()) {
         founder.expect_archive(has_archiver).await;
     }

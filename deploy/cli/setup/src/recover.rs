@@ -367,12 +367,10 @@ impl Recoverer<'_> {
         let founder = Founder::of_context(context, self.args.wait)?;
         let (status, _) = open::found(dir, &founder, self.output).await?;
         open::note_opened(dir)?;
-        open::step(
-            "waiting for all nodes",
-            founder.await_version(),
-            self.output,
-        )
-        .await?;
+        // A restore that has begun goes on without a node that has failed since.
+        if restore::backup_in(&status).is_none() {
+            open::step("waiting for all nodes", founder.await_nodes(), self.output).await?;
+        }
         let begun = self.begun(source, Some(status.founding));
         files::replace(&dir.path(BEGUN_FILE), begun.text().as_bytes())?;
         let (archive, recovery) = (&source.archive, &source.recovery);

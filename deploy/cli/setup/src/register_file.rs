@@ -11,10 +11,10 @@ use data_encoding::HEXLOWER;
 use jiff::{Timestamp, civil::Date};
 use quorate_common::exit::Failure;
 use quorate_link::Env;
-use quorate_proto::{admin::HolderRow, limits::REGISTER_ROWS_PER_REQUEST_MAX, program::Program};
+use quorate_proto::{admin::FileRow, limits::REGISTER_ROWS_PER_REQUEST_MAX, program::Program};
 use quorate_tables::{
     Findings, Source, TableError,
-    register::{RegisterContext, Repeats, Room},
+    register::{RegisterContext, Repeats},
 };
 use sha2::{Digest as _, Sha256};
 use tokio::sync::{mpsc, oneshot};
@@ -37,9 +37,9 @@ pub struct RegisterFile {
 }
 
 /// A file that is being read. Dropping `batches` ends that.
-pub(crate) struct Reading<Row> {
+pub(crate) struct Reading {
     /// None is empty.
-    pub(crate) batches: mpsc::Receiver<Vec<Row>>,
+    pub(crate) batches: mpsc::Receiver<Vec<FileRow>>,
     /// Ready after the last batch.
     pub(crate) findings: oneshot::Receiver<Result<Findings, Failure>>,
 }
@@ -56,36 +56,30 @@ impl RegisterFile {
         Ok(HEXLOWER.encode(&hash.finalize()))
     }
 
-    /// Starts the thread. `prepare` gets each batch there, and may end the reading with an error.
-    pub(crate) fn read<Row: Send + 'static>(
+    /// Starts the thread. `note` sees each batch there.
+    pub(crate) fn read(
         &self,
         env: &Env,
-        room: Room,
-        mut prepare: impl FnMut(Vec<HolderRow>) -> Result<Vec<Row>, Failure> + Send + 'static,
-    ) -> Result<Reading<Row>, Failure> {
+        dated: Date,
+        note: impl Fn(&[FileRow]) + Send + 'static,
+    ) -> Result<Reading, Failure> {
         let (batch_sender, batches) = mpsc::channel(1);
         let (findings_sender, findings) = oneshot::channel();
         let (file, now_ms) = (self.clone(), env.unix_ms());
         let read = async move {
-            let mut failure = None;
-            let mut send = |batch: Vec<HolderRow>| {
-                if batch.is_empty() || failure.is_some() {
+            let send = |batch: Vec<FileRow>| {
+                if batch.is_empty() {
                     return ControlFlow::Continue(());
                 }
-                let prepared = prepare(batch).map_err(|error| failure = Some(error));
-                if prepared.is_ok_and(|rows| batch_sender.blocking_send(rows).is_ok()) {
+                note(&batch);
+                if batch_sender.blocking_send(batch).is_ok() {
                     ControlFlow::Continue(())
                 } else {
                     ControlFlow::Break(())
                 }
             };
-            let context = RegisterContext {
-                program: &file.program,
-                scheme: &file.scheme,
-                now_ms,
-            };
             let mut batch = Vec::new();
-            let read = file.read_holders(&context, room, |row| {
+            let read = file.read_holders(now_ms, dated, |row| {
                 if row.line >= file.from_line {
                     batch.push(row);
                 }
@@ -95,29 +89,37 @@ impl RegisterFile {
                 send(std::mem::take(&mut batch))
             });
             let _last = send(batch);
-            let read = read.map_err(|error| unreadable(&file.path, &error));
             // Nobody waits after an error of the import.
-            let _aborted = findings_sender.send(failure.map_or(read, Err));
+            let _aborted = findings_sender.send(read);
         };
         env.spawn_blocking("register", read)
             .map_err(|error| Failure::unexpected(format!("cannot start a thread: {error}")))?;
         Ok(Reading { batches, findings })
     }
 
-    fn read_holders(
+    /// Reads the file on this thread. `dated` is the day whose state it has.
+    pub(crate) fn read_holders(
         &self,
-        context: &RegisterContext,
-        room: Room,
-        take: impl FnMut(HolderRow) -> ControlFlow<()>,
-    ) -> Result<Findings, TableError> {
+        now_ms: i64,
+        dated: Date,
+        take: impl FnMut(FileRow) -> ControlFlow<()>,
+    ) -> Result<Findings, Failure> {
+        let context = &RegisterContext {
+            program: &self.program,
+            scheme: &self.scheme,
+            now_ms,
+        };
+        let failed = |error| unreadable(&self.path, &error);
         let repeats = match self.repeats.get() {
             Some(known) => known,
             None => {
-                let found = Repeats::find(&self.source, context, room)?;
+                let found = Repeats::find(&self.source, context, dated).map_err(failed)?;
                 self.repeats.get_or_init(|| found)
             }
         };
-        repeats.read(self.source.clone(), context, take)
+        repeats
+            .read(self.source.clone(), context, take)
+            .map_err(failed)
     }
 }
 

@@ -2,28 +2,26 @@
 //!
 //! Invariant: a pass keeps only one digest for each batch.
 
-use std::{convert::identity, sync::mpsc};
+use std::sync::mpsc;
 
 use jiff::civil::Date;
 use quorate_client::{AdminClient, AdminError, RegisterImportError};
 use quorate_common::{
     context::CliContext,
-    exit::{Exit, Failure},
+    exit::Failure,
     ui::{output::thousands, progress},
 };
 use quorate_proto::{
     admin::{
-        BeginImportRequest, EffectKind, FileRow, HolderRow, ImportEffect, ImportHolderRowsRequest,
-        ImportRegisterRequest, ImportRegisterResponse, ImportRowsRequest, ImportRowsResponse,
-        ImportedRow, ListImportsRequest, ListImportsResponse, RefusedRow, RegisterImport,
+        BeginImportRequest, EffectKind, FileRow, ImportEffect, ImportRowsRequest,
+        ImportRowsResponse, ListImportsRequest, ListImportsResponse, RefusedRow, RegisterImport,
     },
     limits::{IMPORT_DIALECT_BYTES_MAX, IMPORT_NAME_BYTES_MAX},
     program::Program,
     register::BatchDigest,
-    status::ErrorReason,
 };
-use quorate_tables::{Findings, TableOptions, register::Room};
-use tokio::sync::{mpsc::Receiver, oneshot};
+use quorate_tables::{Findings, TableOptions};
+use tokio::sync::oneshot;
 
 use crate::register_file::{Reading, RegisterFile};
 
@@ -36,9 +34,6 @@ const EXAMPLES_KEPT: usize = 3;
 /// Where no bar is shown, a line is printed after this many rows: about four a minute.
 const PROGRESS_ROWS: u64 = 1_000_000;
 
-/// Takes the response to each batch.
-type Answered<'a> = Box<dyn FnMut(ImportRowsResponse) + Send + 'a>;
-
 /// One file on its way into a register.
 pub struct Importer<'c> {
     /// A registrar's.
@@ -47,14 +42,12 @@ pub struct Importer<'c> {
     pub file: RegisterFile,
     /// The day whose state it has.
     pub dated: String,
-    /// Whether the cluster stores own sites and next permits, as [`history`] says.
-    pub accepts_additions: bool,
 }
 
 /// What one pass over a file has done so far, or has found that it would do.
 #[derive(Debug, Default)]
 pub struct Pass {
-    /// By kind and classes. Before cluster version 6 they have no classes, and a dry run has only [`EffectKind::Unspecified`].
+    /// By kind and classes.
     pub effects: Vec<ImportEffect>,
     /// The first rows that the cluster has refused.
     pub refused: Vec<RefusedRow>,
@@ -68,21 +61,23 @@ pub struct Pass {
     digests: Vec<[u8; 32]>,
     /// What the plan has assumed, so that the import does the same.
     ends_unlisted: bool,
+    /// Whether a row has an own site or a next permit.
+    has_additions: bool,
 }
 
-/// The guards, and the last imports of a program. `None`: the cluster or its gateway is too old to number imports.
+/// The guards, and the last imports of a program.
 ///
 /// # Errors
 /// The cluster does not answer, or the caller lacks the role.
 pub async fn history(
     program: &Program,
     context: &CliContext,
-) -> Result<Option<ListImportsResponse>, Failure> {
+) -> Result<ListImportsResponse, Failure> {
     let request = ListImportsRequest {
         program: program.id().to_string(),
         ..ListImportsRequest::default()
     };
-    unless_too_old(context.admin(request, AdminClient::list_imports).await)
+    context.admin(request, AdminClient::list_imports).await
 }
 
 /// The newest of the last imports whose file had this SHA-256 hash. Only a gateway can tell, because the stored hashes are keyed.
@@ -106,22 +101,6 @@ pub async fn original(
     Ok(imports.into_iter().find(|it| it.file_sha256 == file_sha256))
 }
 
-/// `None` if a call was refused because the gateway does not have it, or because it needs cluster version 6.
-///
-/// # Errors
-/// Any other failure.
-pub fn unless_too_old<T>(result: Result<T, Failure>) -> Result<Option<T>, Failure> {
-    let is_too_old = |failure: &Failure| match failure.reason {
-        None => failure.exit == Exit::Usage,
-        Some(ErrorReason::InvalidField) => failure.what.contains("needs cluster version"),
-        Some(_) => false,
-    };
-    match result {
-        Err(failure) if is_too_old(&failure) => Ok(None),
-        result => result.map(Some),
-    }
-}
-
 impl Importer<'_> {
     /// Finds out what the file would do. Nothing is written. `ends_unlisted` is as in [`BeginImportRequest`].
     ///
@@ -139,6 +118,10 @@ impl Importer<'_> {
             ..Pass::default()
         };
         self.send("planned", start, &mut plan).await?;
+        if plan.has_additions {
+            let (operator, limit) = (self.context.operator()?, self.context.time_limit);
+            operator.require_upgraded_gateways(limit).await?;
+        }
         Ok(plan)
     }
 
@@ -191,40 +174,6 @@ impl Importer<'_> {
         Ok(())
     }
 
-    /// Checks or writes the rows as a cluster before version 6 can: without a plan or a number.
-    ///
-    /// # Errors
-    /// As for [`Self::write`], or a row has a first day.
-    pub async fn write_unnumbered(&self, dry_run: bool, done: &mut Pass) -> Result<(), Failure> {
-        let (line_sender, last_lines) = mpsc::channel();
-        let prepare = move |rows: Vec<HolderRow>| {
-            let _aborted = line_sender.send(rows.last().map(|it| it.line));
-            rows.into_iter().map(for_fifth_version).collect()
-        };
-        let Reading {
-            mut batches,
-            findings,
-        } = self.file.read(&self.env(), Room::OnePermit, prepare)?;
-        if let Some(rows) = batches.recv().await {
-            let start = ImportRegisterRequest {
-                program: self.program(),
-                dated: self.dated.clone(),
-                dry_run,
-                rows,
-            };
-            let (operator, mut shown) = (self.context.operator()?, self.progress("done"));
-            let done = &mut *done;
-            let answered = move |answer: ImportRegisterResponse| {
-                done.last_line = last_lines.try_recv().ok().flatten();
-                done.add(bare_effects(&answer), answer.refused);
-                shown(done);
-            };
-            let sent = operator.import_register(start, batches, self.context.time_limit, answered);
-            sent.await.map_err(|error| failure(error, !dry_run))?;
-        }
-        done.finish(findings).await
-    }
-
     async fn send(
         &self,
         what: &'static str,
@@ -232,64 +181,34 @@ impl Importer<'_> {
         pass: &mut Pass,
     ) -> Result<(), Failure> {
         let (is_write, limit) = (start.number > 0, self.context.time_limit);
-        let failed = |error| failure(error, is_write);
-        if !self.accepts_additions {
-            let call = async |rows, batches, answered: Answered<'_>| {
-                start.rows = rows;
-                let operator = self.context.operator()?;
-                let sent = operator.import_rows(start, batches, limit, answered);
-                sent.await.map_err(failed)
-            };
-            return self
-                .send_as(what, Room::OnePermit, for_seventh_version, call, pass)
-                .await;
-        }
-        let call = async |rows, batches, answered: Answered<'_>| {
-            let mut start = ImportHolderRowsRequest::from(start);
-            start.rows = rows;
-            let operator = self.context.operator()?;
-            let sent = operator.import_holder_rows(start, batches, limit, answered);
-            sent.await.map_err(failed)
+        let (fact_sender, facts) = mpsc::channel();
+        let note = move |rows: &[FileRow]| {
+            let has_additions = rows.iter().any(|row| row.additions.is_some());
+            let last_line = rows.last().map(|row| row.line);
+            let _aborted = fact_sender.send((BatchDigest::of(rows), last_line, has_additions));
         };
         // The cluster refuses a date that is none.
         let dated = self.dated.parse().unwrap_or(Date::MAX);
-        self.send_as(what, Room::TwoPermits { dated }, identity, call, pass)
-            .await
-    }
-
-    /// `call` gets the first batch and the channel of the others.
-    async fn send_as<Row: Send + 'static>(
-        &self,
-        what: &'static str,
-        room: Room,
-        convert: fn(HolderRow) -> Row,
-        call: impl AsyncFnOnce(Vec<Row>, Receiver<Vec<Row>>, Answered<'_>) -> Result<(), Failure>,
-        pass: &mut Pass,
-    ) -> Result<(), Failure> {
-        let (fact_sender, facts) = mpsc::channel();
-        let prepare = move |rows: Vec<HolderRow>| {
-            let _aborted = fact_sender.send((
-                BatchDigest::of_holders(&rows),
-                rows.last().map(|it| it.line),
-            ));
-            Ok(rows.into_iter().map(convert).collect())
-        };
         let Reading {
             mut batches,
             findings,
-        } = self.file.read(&self.env(), room, prepare)?;
+        } = self.file.read(&self.env(), dated, note)?;
         // A file without a valid row does not reach the cluster or its audit log.
         if let Some(rows) = batches.recv().await {
+            start.rows = rows;
             let (pass, mut shown) = (&mut *pass, self.progress(what));
             let answered = move |answer: ImportRowsResponse| {
-                if let Ok((digest, last_line)) = facts.try_recv() {
+                if let Ok((digest, last_line, has_additions)) = facts.try_recv() {
                     pass.digests.push(digest);
                     pass.last_line = last_line;
+                    pass.has_additions |= has_additions;
                 }
                 pass.add(answer.effects, answer.refused);
                 shown(pass);
             };
-            call(rows, batches, Box::new(answered)).await?;
+            let operator = self.context.operator()?;
+            let sent = operator.import_rows(start, batches, limit, answered);
+            sent.await.map_err(|error| failure(error, is_write))?;
         }
         pass.finish(findings).await
     }
@@ -399,52 +318,4 @@ fn failure(error: RegisterImportError, is_write: bool) -> Failure {
         AdminError::OutcomeUnknown(outage) if !is_write => AdminError::Unavailable(outage).into(),
         cause => cause.into(),
     }
-}
-
-fn for_seventh_version(row: HolderRow) -> FileRow {
-    FileRow {
-        line: row.line,
-        citizen: row.citizen,
-        values: row.values,
-    }
-}
-
-fn for_fifth_version(row: HolderRow) -> Result<ImportedRow, Failure> {
-    let values = row.values.unwrap_or_default();
-    let newer = [
-        ("a first day", values.first_day()),
-        ("a reference for the feed", values.feed_reference()),
-    ];
-    if let Some((value, _)) = newer.iter().find(|(_, text)| !text.is_empty()) {
-        let what = format!(
-            "line {} has {value}, which needs cluster version 6",
-            row.line
-        );
-        return Err(Failure::usage(what).next("finish the upgrade of nodes and gateways first"));
-    }
-    Ok(ImportedRow {
-        line: row.line,
-        citizen: row.citizen,
-        entitlement: Some((&values).into()),
-    })
-}
-
-fn bare_effects(answer: &ImportRegisterResponse) -> Vec<ImportEffect> {
-    let written = answer.added + answer.replaced + answer.unchanged + answer.outdated;
-    let counts = [
-        (EffectKind::Added, answer.added),
-        (EffectKind::Changed, answer.replaced),
-        (EffectKind::Unchanged, answer.unchanged),
-        (EffectKind::Outdated, answer.outdated),
-        (
-            EffectKind::Unspecified,
-            answer.valid.saturating_sub(written),
-        ),
-    ];
-    let effect = |(kind, holders): (EffectKind, u32)| ImportEffect {
-        kind: kind.into(),
-        holders: holders.into(),
-        ..ImportEffect::default()
-    };
-    counts.into_iter().map(effect).collect()
 }

@@ -79,10 +79,7 @@ impl<'d> Heritage<'d> {
             )?);
         }
         // The new archiver and the new console have certificates of their own.
-        let had_console = old
-            .bundles()?
-            .iter()
-            .any(|it| it.join(CONSOLE_FILE).exists());
+        let had_console = !old.in_bundles(CONSOLE_FILE)?.is_empty();
         let mut replaced = BTreeSet::new();
         for certificate in old.recorded()? {
             let is_archiver = operator_name(old, &certificate).as_deref() == Some(ARCHIVER);

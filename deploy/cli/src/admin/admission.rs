@@ -40,7 +40,6 @@ struct Unanswered {
 struct Gateway {
     /// As in the context; for one that it does not name, where that listens.
     address: String,
-    /// Empty if it is of an earlier release.
     name: String,
     /// Calls that it serves at once.
     places: u32,
@@ -89,8 +88,7 @@ pub(crate) async fn run(context: &CliContext) -> Result<Exit, Failure> {
         gateways,
         unanswered,
     };
-    context.output.print(&report, |_| render(&report))?;
-    Ok(Exit::Ok)
+    context.output.show(&report, |_| render(&report))
 }
 
 /// The gateways that were not `asked`, such as the others behind a load balancer. Empty if the status does not arrive in time.
@@ -187,11 +185,8 @@ fn render(report: &Report) -> String {
             true => "no terminal has called yet".to_owned(),
             false => calls_table(&gateway.site_types),
         };
-        let name = match &*gateway.name {
-            "" => String::new(),
-            name => format!(" ({name})"),
-        };
-        format!("gateway {address}{name} serves up to {places} calls at once\n\n{calls}")
+        let name = &gateway.name;
+        format!("gateway {address} ({name}) serves up to {places} calls at once\n\n{calls}")
     });
     let unanswered = report.unanswered.iter();
     let unanswered = unanswered.map(|it| format!("gateway {}: {}", it.address, it.error));

@@ -2,12 +2,11 @@
 
 use clap::{Args, Subcommand};
 use data_encoding::HEXLOWER;
-use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
-    ui::{output::Style, output::counted_as, time},
+    ui::output::{Style, counted_as},
 };
 use quorate_proto::{
     admin::{AuditEntry, ListAuditRequest},
@@ -18,7 +17,7 @@ use serde_json::json;
 use crate::{
     audit_chain::{Chain, Known},
     counter::args::CitizenArg,
-    rows::{Column, Kind, Row, RowFormat, Rows, number, text},
+    rows::{Column, Row, RowFormat, Rows, instant, number, text},
 };
 
 #[derive(Debug, Subcommand)]
@@ -80,10 +79,8 @@ async fn list(
 ) -> Result<Exit, Failure> {
     let after = args.after;
     let request = ListAuditRequest { after, citizen };
-    let (method, time_limit) = (AdminClient::list_audit, context.full_read_time_limit());
-    let operator = context.operator()?;
-    let mut pages = operator.pages(request, method, time_limit).await?;
-    let mut out = Rows::to_stdout(context.output, args.format, &context.time_zone)?;
+    let mut pages = context.pages(request, AdminClient::list_audit).await?;
+    let mut out = Rows::to_stdout(args.format, context)?;
     let (mut unnamed, mut retired, mut erased) = (0, 0, 0);
     while let Some(mut page) = pages.next().await? {
         if with_unnamed {
@@ -120,10 +117,8 @@ async fn list(
 }
 
 async fn verify(known: Option<Known>, context: &CliContext) -> Result<Exit, Failure> {
-    let (method, time_limit) = (AdminClient::list_audit, context.full_read_time_limit());
-    let operator = context.operator()?;
     let request = ListAuditRequest::default();
-    let mut pages = operator.pages(request, method, time_limit).await?;
+    let mut pages = context.pages(request, AdminClient::list_audit).await?;
     let mut chain = Chain::new(known);
     while let Some(page) = pages.next().await? {
         page.entries.iter().for_each(|entry| chain.add(entry));
@@ -146,52 +141,18 @@ async fn verify(known: Option<Known>, context: &CliContext) -> Result<Exit, Fail
         ),
         Some(fault) => painter.paint(Style::Bad, fault),
     })?;
-    Ok(match fault {
-        None => Exit::Ok,
-        Some(_) => Exit::Difference,
-    })
+    Ok(Exit::verified(fault.is_none()))
 }
 
 impl Row for AuditEntry {
-    const COLUMNS: &'static [Column] = &[
-        number("number", 7),
-        text("time", 24),
-        text("operator", 12),
-        text("action", 18),
-        text("subject", 60),
+    #[rustfmt::skip]
+    const COLUMNS: &'static [Column<Self>] = &[
+        number("number", |entry: &Self| entry.number.to_string()).shown("number", 7),
+        instant("at", |entry: &Self| Some(timestamp(entry.at_ms))).shown("time", 24),
+        number("at_ms", |entry| entry.at_ms.to_string()),
+        text("operator", |entry: &Self| entry.operator.clone()).shown("operator", 12),
+        text("action", |entry: &Self| entry.action.clone()).shown("action", 18),
+        text("subject", |entry: &Self| entry.subject.clone()).shown("subject", 60),
+        text("hash", |entry| HEXLOWER.encode(&entry.hash)),
     ];
-
-    fn csv_header() -> String {
-        "number,at,at_ms,operator,action,subject,hash".to_owned()
-    }
-
-    fn kind(column: &str) -> Kind {
-        match column {
-            "at" => Kind::Time,
-            "number" | "at_ms" => Kind::Number,
-            _ => Kind::Text,
-        }
-    }
-
-    fn cells(&self, zone: &TimeZone) -> Vec<String> {
-        vec![
-            self.number.to_string(),
-            time::short(Some(timestamp(self.at_ms)), zone),
-            self.operator.clone(),
-            self.action.clone(),
-            self.subject.clone(),
-        ]
-    }
-
-    fn csv(&self, zone: &TimeZone) -> Vec<String> {
-        vec![
-            self.number.to_string(),
-            time::rfc3339(Some(timestamp(self.at_ms)), zone),
-            self.at_ms.to_string(),
-            self.operator.clone(),
-            self.action.clone(),
-            self.subject.clone(),
-            HEXLOWER.encode(&self.hash),
-        ]
-    }
 }

@@ -87,7 +87,7 @@ async fn list(archive: &Archive, output: Output) -> Result<Exit, Failure> {
         }
     };
     let all: Vec<Value> = listed.iter().map(as_json).collect();
-    output.print(&all, |painter| {
+    output.show(&all, |painter| {
         let rows = listed.iter().map(|listed| match &listed.backup {
             Ok(backup) => [
                 listed.name.clone(),
@@ -115,8 +115,7 @@ async fn list(archive: &Archive, output: Output) -> Result<Exit, Failure> {
             "key",
         ];
         table(head, &[3, 4], rows)
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 async fn verify(archive: &Archive, name: Option<&str>, output: Output) -> Result<Exit, Failure> {
@@ -165,10 +164,7 @@ async fn verify(archive: &Archive, name: Option<&str>, output: Output) -> Result
         ]);
         [&[headline, counts][..], &faults].concat().join("\n")
     })?;
-    Ok(match faults.is_empty() {
-        true => Exit::Ok,
-        false => Exit::Difference,
-    })
+    Ok(Exit::verified(faults.is_empty()))
 }
 
 /// A backup as `-o json` shows it.

@@ -21,8 +21,7 @@ use quorate_common::{
 use quorate_policy::{serves_unregistered, stored::Stored};
 use quorate_proto::{
     admin::{
-        BlockCardsRequest, BlockCardsResponse, GetHolderRequest, IssueCardsRequest, IssuedCard,
-        ReplaceCardRequest, ReplaceCardResponse,
+        BlockCardsRequest, BlockCardsResponse, IssueCardsRequest, IssuedCard, ReplaceCardRequest,
     },
     card::Card,
     ids::{ClassId, ProgramId},
@@ -156,10 +155,9 @@ async fn issue(args: IssueArgs, context: &CliContext) -> Result<Exit, Failure> {
         args.register.confirm(effect, &program, context)?;
     }
     let card = write(&holder, card, files)?;
-    context.output.print_message(&card, |painter| {
+    context.show(&card, |painter| {
         render(&card, &program, &args.files, painter)
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 async fn block(args: BlockArgs, context: &CliContext) -> Result<Exit, Failure> {
@@ -186,25 +184,33 @@ async fn block(args: BlockArgs, context: &CliContext) -> Result<Exit, Failure> {
         Err(failure) if failure.is_from_guard() && !args.replace => 0,
         Err(failure) => return Err(failure),
     };
-    let request = BlockCardsRequest {
-        citizen: Some(holder.to_message()),
-        program: program.id().to_string(),
-        below_serial,
-        reason: args.reason,
-    };
-    let (blocked, card) = if args.replace {
-        let (blocked, card) = replace(request, &holder, &program, files, context).await?;
-        (blocked, Some(card))
+    let (citizen, id) = (Some(holder.to_message()), program.id().to_string());
+    let (row, card) = if args.replace {
+        let request = ReplaceCardRequest {
+            citizen,
+            program: id,
+            below_serial,
+            reason: args.reason,
+        };
+        let replaced = context.change(request, AdminClient::replace_card).await?;
+        let issued = replaced.card.ok_or_else(too_few_cards);
+        let written = issued.and_then(|card| write(&holder, card, files));
+        (replaced.row, Some(written.map_err(blocked_without_card)?))
     } else {
-        (
-            context.change(request, AdminClient::block_cards).await?,
-            None,
-        )
+        let request = BlockCardsRequest {
+            citizen,
+            program: id,
+            below_serial,
+            reason: args.reason,
+        };
+        let blocked = context.change(request, AdminClient::block_cards).await?;
+        (blocked.row, None)
     };
+    let blocked = BlockCardsResponse { row };
     let mut value = json::value(&blocked);
     value["card"] = json!(card.as_ref().map(json::value));
     let serial = blocked.row.unwrap_or_default().card_serial;
-    context.output.print(&value, |painter| {
+    context.output.show(&value, |painter| {
         let headline = format!("the holder's cards with a serial below {serial} are blocked");
         let mut lines = vec![painter.paint(Style::Good, &headline)];
         if program.cards() == Some(CardUse::Optional) {
@@ -212,44 +218,12 @@ async fn block(args: BlockArgs, context: &CliContext) -> Result<Exit, Failure> {
         }
         lines.extend(card.map(|card| render(&card, &program, &args.files, painter)));
         lines.join("\n")
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
-/// Blocks the holder's cards, and writes the next into `files`.
-async fn replace(
-    block: BlockCardsRequest,
-    holder: &NationalId,
-    program: &Program,
-    files: CardFiles<'_>,
-    context: &CliContext,
-) -> Result<(BlockCardsResponse, IssuedCard), Failure> {
-    let request = ReplaceCardRequest {
-        citizen: block.citizen.clone(),
-        program: block.program.clone(),
-        below_serial: block.below_serial,
-        reason: block.reason.clone(),
-    };
-    let (blocked, issued) = match context.change(request, AdminClient::replace_card).await {
-        Ok(ReplaceCardResponse { row, card }) => {
-            (BlockCardsResponse { row }, card.ok_or_else(too_few_cards))
-        }
-        // Gateways of earlier releases take two calls, and the role `registrar` for the second.
-        Err(failure) if failure.is_unknown_call() => {
-            let blocked = context.change(block, AdminClient::block_cards).await?;
-            (blocked, issue_one(holder, program, context).await)
-        }
-        Err(failure) => return Err(failure),
-    };
-    let written = issued.and_then(|card| write(holder, card, files));
-    let card = written.map_err(|failure| {
-        let what = format!(
-            "the cards are blocked, but none was issued: {}",
-            failure.what
-        );
-        Failure { what, ..failure }.next("run this command again")
-    })?;
-    Ok((blocked, card))
+fn blocked_without_card(cause: Failure) -> Failure {
+    let failure = cause.with_effect("the cards are blocked, but none was issued");
+    failure.next("run this command again")
 }
 
 /// Of the card that is shown, or else of the holder's valid cards. `None`: the holder is not in the register, and was never blocked.
@@ -258,18 +232,11 @@ async fn serial(
     program: &Program,
     context: &CliContext,
 ) -> Result<Option<u32>, Failure> {
-    let citizen = holder.to_message();
-    if let Ok(card) = Card::read(&citizen.number) {
+    if let Ok(card) = Card::read(&holder.to_message().number) {
         return Ok(Some(card.serial));
     }
-    let request = GetHolderRequest {
-        citizen: Some(citizen),
-        program: program.id().to_string(),
-    };
-    let found = context.admin(request, AdminClient::get_holder).await?;
-    let known = found
-        .row
-        .filter(|row| row.dated_at.is_some() || row.card_serial > 0);
+    let row = context.holder(holder, program.id()).await?.row;
+    let known = row.filter(|row| row.dated_at.is_some() || row.card_serial > 0);
     Ok(known.map(|row| row.card_serial))
 }
 

@@ -1,17 +1,14 @@
 //! `quorate admin clock`: repairs the clock of a shard.
 
 use clap::Subcommand;
-use jiff::Timestamp;
+use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
-    ui::output::Style,
+    ui::time,
 };
-use quorate_proto::{
-    admin::{SetClockBackRequest, SetClockBackResponse},
-    time::unix_ms,
-};
+use quorate_proto::admin::{SetClockBackRequest, SetClockBackResponse};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum ClockCommand {
@@ -32,25 +29,18 @@ pub(crate) async fn run(command: ClockCommand, context: &CliContext) -> Result<E
     let ClockCommand::SetBack { shard, reason } = command;
     let request = SetClockBackRequest { shard, reason };
     let answer = context.change(request, AdminClient::set_clock_back).await?;
-    context.output.print_message(&answer, |painter| {
-        painter.paint(Style::Good, &describe(shard, &answer))
-    })?;
-    Ok(Exit::Ok)
+    context.done(&answer, &describe(shard, &answer))
 }
 
 fn describe(shard: u32, answer: &SetClockBackResponse) -> String {
     if answer.before == answer.now {
         return format!("the clock of shard {shard} is not ahead; nothing was changed");
     }
-    let time = |time: &Option<_>| {
-        let ms = time.as_ref().and_then(unix_ms);
-        let time = ms.and_then(|ms| Timestamp::from_millisecond(ms).ok());
-        time.map_or("unknown".to_owned(), |time| time.to_string())
-    };
+    let time = |time| time::format(time, &TimeZone::UTC, "%Y-%m-%dT%H:%M:%S%.fZ");
     format!(
         "the clock of shard {shard} was set back from {} to {}",
-        time(&answer.before),
-        time(&answer.now)
+        time(answer.before),
+        time(answer.now)
     )
 }
 

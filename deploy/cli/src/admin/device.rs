@@ -1,7 +1,6 @@
 //! `quorate admin device`: registers the keys of devices, and revokes them.
 
 mod codes;
-mod table_of_sites;
 mod withdraw;
 
 use std::{
@@ -9,7 +8,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use clap::Subcommand;
+use clap::{Args, Subcommand};
 use jiff::Timestamp;
 use quorate_client::{AdminClient, DeviceKey, TerminalIdentity};
 use quorate_common::{
@@ -33,15 +32,9 @@ use quorate_proto::{
 #[derive(Debug, Subcommand)]
 pub(crate) enum DeviceCommand {
     /// Register a device's key at a site; generates the key if there is none
-    #[command(alias = "enrol")]
     Enroll {
-        /// The site's code
-        #[arg(long, value_name = "CODE")]
-        site: SiteCode,
-
-        /// The device's name at that site
-        #[arg(long, value_name = "NAME")]
-        device: DeviceId,
+        #[command(flatten)]
+        named: DeviceArgs,
 
         /// The device's private key, 64 hexadecimal digits; a new one is written here if there is no such file
         #[arg(long, value_name = "FILE")]
@@ -79,13 +72,8 @@ pub(crate) enum DeviceCommand {
 
     /// Lock out a device that was lost or stolen, at every site that has its key; this cannot be undone
     Revoke {
-        /// The site's code
-        #[arg(long, value_name = "CODE")]
-        site: SiteCode,
-
-        /// The device's name at that site
-        #[arg(long, value_name = "NAME")]
-        device: DeviceId,
+        #[command(flatten)]
+        named: DeviceArgs,
 
         /// Why; stays on record
         #[arg(long, value_name = "TEXT")]
@@ -95,13 +83,8 @@ pub(crate) enum DeviceCommand {
     /// Accept the paper sales that a device made before it was revoked, beyond its limit for a day, or more than 35 days ago; upload them
     /// afterwards, those of a revoked device from another one of the site
     AcceptSlips {
-        /// The site's code
-        #[arg(long, value_name = "CODE")]
-        site: SiteCode,
-
-        /// The device's name at that site
-        #[arg(long, value_name = "NAME")]
-        device: DeviceId,
+        #[command(flatten)]
+        named: DeviceArgs,
 
         /// Accept sales made before this time, such as 2020-03-09T10:00+09:00 [default: when it was revoked, or now]
         #[arg(long, value_name = "TIME", value_parser = time::parse_instant)]
@@ -109,36 +92,39 @@ pub(crate) enum DeviceCommand {
     },
 }
 
+#[derive(Args, Clone, Copy, Debug)]
+pub(crate) struct DeviceArgs {
+    /// The site's code
+    #[arg(long, value_name = "CODE")]
+    site: SiteCode,
+
+    /// The device's name at that site
+    #[arg(long, value_name = "NAME")]
+    device: DeviceId,
+}
+
 pub(crate) async fn run(command: DeviceCommand, context: &CliContext) -> Result<Exit, Failure> {
     match command {
         DeviceCommand::Enroll {
-            site,
-            device,
+            named,
             key,
             replace,
             reason,
-        } => enroll(site, device, key, replace.then_some(reason), context).await,
+        } => enroll(named, key, replace.then_some(reason), context).await,
         DeviceCommand::Code(args) => codes::one(args, context).await,
         DeviceCommand::Codes(args) => codes::many(args, context).await,
         DeviceCommand::Withdraw(args) => withdraw::run(args, context).await,
         DeviceCommand::List { site } => list(site, context).await,
-        DeviceCommand::Revoke {
-            site,
-            device,
-            reason,
-        } => revoke(site, device, reason, context).await,
-        DeviceCommand::AcceptSlips {
-            site,
-            device,
-            sold_until,
-        } => accept_slips(site, device, sold_until, context).await,
+        DeviceCommand::Revoke { named, reason } => revoke(named, reason, context).await,
+        DeviceCommand::AcceptSlips { named, sold_until } => {
+            accept_slips(named, sold_until, context).await
+        }
     }
 }
 
 /// `replace`: why the device's present key is revoked; `None`: it is not.
 async fn enroll(
-    site: SiteCode,
-    device: DeviceId,
+    DeviceArgs { site, device }: DeviceArgs,
     key: PathBuf,
     replace: Option<String>,
     context: &CliContext,
@@ -180,7 +166,7 @@ async fn list(site: SiteCode, context: &CliContext) -> Result<Exit, Failure> {
         site_code: site.to_string(),
     };
     let answer = context.admin(request, AdminClient::list_devices).await?;
-    context.output.print_message(&answer, |_| {
+    context.show(&answer, |_| {
         if answer.devices.is_empty() {
             return format!("site {site} has no device");
         }
@@ -190,13 +176,11 @@ async fn list(site: SiteCode, context: &CliContext) -> Result<Exit, Failure> {
             [device.device_id.clone(), enrolled, revoked]
         });
         table(["device", "enrolled", "revoked"], &[], rows)
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 async fn revoke(
-    site: SiteCode,
-    device: DeviceId,
+    DeviceArgs { site, device }: DeviceArgs,
     reason: String,
     context: &CliContext,
 ) -> Result<Exit, Failure> {
@@ -223,8 +207,7 @@ async fn revoke(
 }
 
 async fn accept_slips(
-    site: SiteCode,
-    device: DeviceId,
+    DeviceArgs { site, device }: DeviceArgs,
     sold_until: Option<Timestamp>,
     context: &CliContext,
 ) -> Result<Exit, Failure> {
@@ -236,13 +219,10 @@ async fn accept_slips(
     let answer = context
         .change(request, AdminClient::accept_device_slips)
         .await?;
-    context.output.print_message(&answer, |painter| {
-        let until = time::short(answer.sold_until, &context.time_zone);
-        let text =
-            format!("slips that {device} sold before {until} are recorded when they are uploaded");
-        painter.paint(Style::Good, &text)
-    })?;
-    Ok(Exit::Ok)
+    let until = time::short(answer.sold_until, &context.time_zone);
+    let text =
+        format!("slips that {device} sold before {until} are recorded when they are uploaded");
+    context.done(&answer, &text)
 }
 
 /// A key that may still be valid at other sites is no success.
@@ -270,7 +250,7 @@ fn elsewhere(others: Option<&OtherSites>, painter: Painter) -> String {
     };
     if unsearched > 0 {
         let rest = format!(
-            "the sites of {} were not searched for the key; repeat this when all shards answer and the cluster is at version 6",
+            "the sites of {} were not searched for the key; repeat this when all shards answer",
             counted(unsearched, "shard")
         );
         text += &format!("\n{}", painter.paint(Style::Bad, &rest));
@@ -329,13 +309,11 @@ mod tests {
         };
         assert!(device("revoke", &["--reason", "stolen"]));
         assert!(!device("revoke", &[]));
-        for enroll in ["enroll", "enrol"] {
-            assert!(device(enroll, &["--key", "k"]));
-            assert!(device(enroll, &["--key", "k", "--replace"]));
-            let reason = ["--key", "k", "--replace", "--reason", "stolen"];
-            assert!(device(enroll, &reason));
-            assert!(!device(enroll, &["--key", "k", "--reason", "stolen"]));
-        }
+        assert!(device("enroll", &["--key", "k"]));
+        assert!(device("enroll", &["--key", "k", "--replace"]));
+        let reason = ["--key", "k", "--replace", "--reason", "stolen"];
+        assert!(device("enroll", &reason));
+        assert!(!device("enroll", &["--key", "k", "--reason", "stolen"]));
         assert!(device("accept-slips", &[]));
         let until = ["--sold-until", "2020-03-09T10:00+09:00"];
         assert!(device("accept-slips", &until));

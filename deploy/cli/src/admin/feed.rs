@@ -78,7 +78,7 @@ async fn show(context: &CliContext) -> Result<Exit, Failure> {
     let feed = context
         .admin(GetFeedRequest {}, AdminClient::get_feed)
         .await?;
-    context.output.print_message(&feed, |_| {
+    context.show(&feed, |_| {
         let since = feed.changed_at.map(|at| format!(", since {}", time::short(Some(at), &context.time_zone)));
         let state = if feed.is_on { "on" } else { "off" };
         if feed.shards_off.is_empty() {
@@ -86,8 +86,7 @@ async fn show(context: &CliContext) -> Result<Exit, Failure> {
         } else {
             format!("the feed is off only in these shards: {}; run `quorate admin feed on` or `quorate admin feed off` again", listed(&feed.shards_off))
         }
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 async fn read(args: FeedArgs, context: &CliContext) -> Result<Exit, Failure> {

@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use jiff::{SignedDuration, tz::TimeZone};
-use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -13,31 +12,21 @@ use quorate_common::{
         time,
     },
 };
-use quorate_proto::admin::{
-    CallCounts, GatewayState, GatewayStatus, GetStatusRequest, GetStatusResponse,
-};
+use quorate_proto::admin::{CallCounts, GatewayState, GatewayStatus, GetStatusResponse};
 use serde_json::json;
 
 /// The time whose calls the contract calls recent.
 const RECENT: Duration = Duration::from_secs(10);
 
 pub(crate) async fn run(context: &CliContext) -> Result<Exit, Failure> {
-    let status = context
-        .admin(GetStatusRequest {}, AdminClient::get_status)
-        .await?;
-    if status.gateways.is_empty() {
-        let what = "the gateway that answers is of an earlier release, and lists no gateways";
-        return Err(Failure::new(Exit::Unavailable, what)
-            .next("upgrade it, or ask those of the context with `quorate admin admission`"));
-    }
+    let status = context.status().await?;
     let list = json!({
         "gateways": status.gateways.iter().map(json::value).collect::<Vec<_>>(),
         "other_gateways_unknown": status.other_gateways_unknown,
     });
     context
         .output
-        .print(&list, |_| render(&status, &context.time_zone))?;
-    Ok(Exit::Ok)
+        .show(&list, |_| render(&status, &context.time_zone))
 }
 
 /// The rate of so many recent calls.
@@ -82,9 +71,7 @@ fn render(status: &GetStatusResponse, zone: &TimeZone) -> String {
     if status.gateway_cut_off {
         format!("{gateways}\n\nthere may be other gateways: this one is cut off from most nodes")
     } else if status.other_gateways_unknown {
-        format!(
-            "{gateways}\n\nother gateways are unknown: no node answers, or all are of an earlier release"
-        )
+        format!("{gateways}\n\nother gateways are unknown: no node answers")
     } else {
         gateways
     }
@@ -97,7 +84,7 @@ fn note(gateway: &GatewayStatus) -> String {
             format!("last seen {:#} ago", SignedDuration::from_secs(seconds))
         }
         GatewayState::Connected if gateway.public => "serves only the public".to_owned(),
-        GatewayState::Connected => "of an earlier release: it reports nothing".to_owned(),
+        GatewayState::Connected => "it has not reported yet".to_owned(),
         _ => gateway.detail.clone(),
     }
 }

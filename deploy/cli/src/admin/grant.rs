@@ -5,13 +5,10 @@ use quorate_client::{AdminClient, NationalId, SaleLine};
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
-    ui::case_file,
+    ui::counter::Counter,
 };
 use quorate_policy::stored::Stored;
-use quorate_proto::{
-    admin::{GetHolderRequest, GrantRequest},
-    ids::ProgramId,
-};
+use quorate_proto::{admin::GrantRequest, ids::ProgramId};
 
 use crate::counter::{
     args::{NewRequest, PersonArgs},
@@ -64,9 +61,14 @@ pub(super) async fn run(args: GrantArgs, context: &CliContext) -> Result<Exit, F
         .operator()?
         .write(id, request, AdminClient::grant, context.time_limit)
         .await?;
-    context.output.print_message(&answer, |painter| {
-        case_file::granted(program, &answer, painter)
-    })?;
+    let summary = program.into();
+    let counter = Counter {
+        zone: program.zone(),
+        ..context.counter(&summary)
+    };
+    context
+        .output
+        .print_message(&answer, |_| counter.grant(&answer))?;
     Ok(Exit::granted(answer.granted))
 }
 
@@ -77,19 +79,14 @@ async fn refuse_second(
     case: &str,
     context: &CliContext,
 ) -> Result<(), Failure> {
-    let request = GetHolderRequest {
-        citizen: Some(citizen.to_message()),
-        program: program.to_string(),
-    };
-    let holder = context.admin(request, AdminClient::get_holder).await?;
+    let holder = context.holder(citizen, program).await?;
     let mut grants = holder.balance.into_iter().flat_map(|it| it.grants);
-    grants
-        .find(|it| it.case_number == case)
-        .map_or(Ok(()), |earlier| {
-            let what = format!(
-                "the holder got a grant with this case number on {}",
-                earlier.date
-            );
-            Err(Failure::usage(what).next("to give a further one, add --again"))
-        })
+    let Some(earlier) = grants.find(|grant| grant.case_number == case) else {
+        return Ok(());
+    };
+    let what = format!(
+        "the holder got a grant with this case number on {}",
+        earlier.date
+    );
+    Err(Failure::usage(what).next("to give a further one, add --again"))
 }

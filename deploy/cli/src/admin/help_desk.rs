@@ -68,8 +68,7 @@ pub(crate) async fn run(command: HelpDeskCommand, context: &CliContext) -> Resul
             .change(request, AdminClient::set_help_desk_guards)
             .await?;
     }
-    context.output.print_message(&guards, |_| render(&guards))?;
-    Ok(Exit::Ok)
+    context.show(&guards, |_| render(&guards))
 }
 
 fn parse_budget(text: &str) -> Result<Budget, &'static str> {

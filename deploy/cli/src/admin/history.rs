@@ -11,9 +11,7 @@ use quorate_common::{
 };
 use quorate_policy::stored::Stored;
 use quorate_proto::{
-    admin::{
-        GetHolderRequest, GetHolderResponse, ListCitizenSalesRequest, ListCitizenSalesResponse,
-    },
+    admin::{ListCitizenSalesRequest, ListCitizenSalesResponse},
     time::instant,
     v1::Purchase,
 };
@@ -31,37 +29,23 @@ pub(super) async fn run(args: PersonArgs, context: &CliContext) -> Result<Exit, 
     let sales = ListCitizenSalesResponse { purchases };
     let stored = Stored::read(context).await?;
     let Some(with_lines) = stored.find(program).filter(|it| it.takes_lines()) else {
-        context.output.print_message(&sales, |painter| {
+        return context.show(&sales, |painter| {
             let purchases = show::purchases_or_none(&sales.purchases, &context.time_zone, painter);
             format!("program {program}\n{purchases}")
-        })?;
-        return Ok(Exit::Ok);
+        });
     };
-    let request = GetHolderRequest {
-        citizen: Some(citizen.to_message()),
-        program: program.to_string(),
-    };
-    let holder = context.admin(request, AdminClient::get_holder).await?;
+    let holder = context.holder(&citizen, program).await?;
     let mut answer = json::value(&sales);
-    answer["holder"] = json::value(&holder);
-    // The JSON of a holder without grants stays as it was released.
-    if holder
-        .balance
-        .as_ref()
-        .is_none_or(|it| it.grants.is_empty())
-    {
-        let released = GetHolderResponse {
-            balance: None,
-            ..holder.clone()
-        };
-        answer["holder"] = json::value(&released);
-    }
+    // The JSON has the balance only if the holder has grants.
+    let mut shown = holder.clone();
+    shown.balance.take_if(|balance| balance.grants.is_empty());
+    answer["holder"] = json::value(&shown);
     let own_site = holder.balance.as_ref().map_or("", |it| &it.own_site_code);
     let own_site_status = super::sites::unless_open(own_site, &operator, context).await;
     if let Some(status) = own_site_status {
         answer["own_site_status"] = status.into();
     }
-    context.output.print(&answer, |painter| {
+    context.output.show(&answer, |painter| {
         case_file::holder(
             with_lines,
             &holder,
@@ -69,8 +53,7 @@ pub(super) async fn run(args: PersonArgs, context: &CliContext) -> Result<Exit, 
             &sales.purchases,
             painter,
         )
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 /// Newest first, and each once, although a sale can be on two pages.

@@ -8,17 +8,13 @@ use std::{
 
 use clap::{Args, builder::NonEmptyStringValueParser};
 use http::uri::Authority;
-use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
 };
 use quorate_link::Role;
 use quorate_node::ClusterConfig;
-use quorate_proto::{
-    admin::{GetStatusRequest, GetStatusResponse},
-    ids::NodeId,
-};
+use quorate_proto::{admin::GetStatusResponse, ids::NodeId};
 use quorate_setup::{
     cluster_dir::authority,
     config::{
@@ -86,9 +82,7 @@ struct TokenArgs {
 }
 
 pub(super) async fn add(args: AddArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let status = context
-        .admin(GetStatusRequest {}, AdminClient::get_status)
-        .await?;
+    let status = context.status().await?;
     let id = u64::from(args.token.node);
     if status.nodes.iter().any(|node| node.node_id == id) {
         let next = format!(
@@ -100,9 +94,7 @@ pub(super) async fn add(args: AddArgs, context: &CliContext) -> Result<Exit, Fai
 }
 
 pub(super) async fn replace(args: ReplaceArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let status = context
-        .admin(GetStatusRequest {}, AdminClient::get_status)
-        .await?;
+    let status = context.status().await?;
     let id = u64::from(args.token.node);
     let Some(failed) = status.nodes.iter().find(|node| node.node_id == id) else {
         return Err(Failure::usage(format!("there is no node {id}"))
@@ -163,13 +155,12 @@ fn write_token(
     let path = path.display().to_string();
     let written =
         json!({ "node_id": node_id, "address": token.advertise, "zone": zone, "token": path });
-    context.output.print(&written, |_| {
+    context.output.show(&written, |_| {
         format!(
             "{path} contains the key of node {node_id}: keep it secret. Move it to the new machine, and run there:\n\n    \
              quorate node --join {path} --config node-{node_id}/node.toml"
         )
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 /// The cluster's configuration, with the present addresses of its initial nodes.

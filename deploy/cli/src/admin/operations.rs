@@ -14,9 +14,9 @@ use quorate_common::{
 };
 use quorate_proto::{
     admin::{
-        self, CancelOperationRequest, GetStatusRequest, Health, ListOperationsRequest,
-        ListOperationsResponse, NodeStatus, Operation, OperationState, ShardStatus,
-        StartOperationRequest, StartOperationResponse,
+        self, CancelOperationRequest, Health, ListOperationsRequest, ListOperationsResponse,
+        NodeStatus, Operation, OperationState, ShardStatus, StartOperationRequest,
+        StartOperationResponse,
     },
     ids::{NodeId, RingPosition, ShardId},
     operation::{OperationKind, ReplicaMove, ShardSplit},
@@ -224,9 +224,7 @@ fn position(text: &str) -> Result<RingPosition, &'static str> {
 
 /// The middle of a shard. The request names the position, so that it splits only once if it has to be repeated.
 async fn middle(shard: ShardId, context: &CliContext) -> Result<RingPosition, Failure> {
-    let status = context
-        .admin(GetStatusRequest {}, AdminClient::get_status)
-        .await?;
+    let status = context.status().await?;
     let found = status
         .shards
         .iter()
@@ -239,7 +237,7 @@ async fn middle(shard: ShardId, context: &CliContext) -> Result<RingPosition, Fa
 }
 
 pub(crate) async fn balance(args: StartArgs, context: &CliContext) -> Result<Exit, Failure> {
-    start(OperationKind::Balance, args, context).await
+    start(OperationKind::Rebalance, args, context).await
 }
 
 pub(crate) async fn operations(
@@ -250,21 +248,14 @@ pub(crate) async fn operations(
         OperationsCommand::List => {
             let method = AdminClient::list_operations;
             let answer = context.admin(ListOperationsRequest {}, method).await?;
-            context
-                .output
-                .print_message(&answer, |painter| list(&answer, painter))?;
+            context.show(&answer, |painter| list(&answer, painter))
         }
         OperationsCommand::Cancel { number } => {
             let request = CancelOperationRequest { number };
-            let answer = context
-                .change(request, AdminClient::cancel_operation)
-                .await?;
-            context.output.print_message(&answer, |painter| {
-                painter.paint(Style::Good, &format!("operation {number} is cancelled"))
-            })?;
+            let answer = context.change(request, AdminClient::cancel_operation);
+            context.done(&answer.await?, &format!("operation {number} is cancelled"))
         }
     }
-    Ok(Exit::Ok)
 }
 
 async fn start(
@@ -283,8 +274,7 @@ async fn start(
     };
     if args.dry_run && !answer.moves.is_empty() {
         // The plan is made from the cluster view, which learns that a node is silent only when a copy to it is tried.
-        let method = AdminClient::get_status;
-        let status = context.admin(GetStatusRequest {}, method).await;
+        let status = context.status().await;
         // If the status is not available, the plan is printed without warnings.
         let nodes = status.map(|status| status.nodes).unwrap_or_default();
         for NodeStatus {
@@ -306,8 +296,7 @@ async fn start(
                 }
                 _ => started(&answer, args.dry_run),
             };
-            context.output.print_message(&answer, describe)?;
-            Ok(Exit::Ok)
+            context.show(&answer, describe)
         }
     }
 }

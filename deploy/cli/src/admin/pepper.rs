@@ -62,10 +62,7 @@ pub(crate) async fn run(command: PepperCommand, context: &CliContext) -> Result<
         }
     };
     let peppers = peppers.unwrap_or_default();
-    context
-        .output
-        .print_message(&peppers, |_| describe(&peppers))?;
-    Ok(Exit::Ok)
+    context.show(&peppers, |_| describe(&peppers))
 }
 
 fn describe(peppers: &Peppers) -> String {

@@ -7,11 +7,14 @@ use quorate_common::{
     exit::{Exit, Failure},
 };
 use quorate_proto::{
-    admin::{GetStatusRequest, Placement, SetPlacementRequest, SetPlacementResponse},
+    admin::{SetPlacementRequest, SetPlacementResponse},
     placement::REPLICA_COUNTS,
 };
 
-use super::operations::{self, StartArgs};
+use super::{
+    operations::{self, StartArgs},
+    status,
+};
 
 /// No operation waits for the handovers.
 const LEADERS_FOLLOW: &str = "new leaders take over half a minute after the change, one shard at a time; `quorate admin status` shows them";
@@ -73,39 +76,17 @@ pub(crate) async fn run(args: PlacementArgs, context: &CliContext) -> Result<Exi
     if let Some(operation) = answer.operation.as_ref().filter(|_| watch) {
         return operations::watch(operation.number, context).await;
     }
-    context
-        .output
-        .print_message(&answer, |_| changed(&answer, dry_run))?;
-    Ok(Exit::Ok)
+    context.show(&answer, |_| changed(&answer, dry_run))
 }
 
 async fn show(context: &CliContext) -> Result<Exit, Failure> {
-    let status = context
-        .admin(GetStatusRequest {}, AdminClient::get_status)
-        .await?;
-    let goal = status.placement.ok_or_else(|| {
-        Failure::usage("the gateway runs a release that has no placement goal")
-            .next("upgrade the cluster")
-    })?;
-    context.output.print_message(&goal, |_| describe(&goal))?;
-    Ok(Exit::Ok)
-}
-
-/// The goal in one line.
-pub(super) fn describe(goal: &Placement) -> String {
-    let leaders = match &*goal.leader_zones {
-        [] => "all zones".to_owned(),
-        zones => zones.join(", or else "),
-    };
-    format!(
-        "placement goal: {} replicas, leaders in {leaders}",
-        goal.replicas
-    )
+    let goal = context.status().await?.placement.unwrap_or_default();
+    context.show(&goal, |_| status::placement_goal(&goal))
 }
 
 fn changed(answer: &SetPlacementResponse, dry_run: bool) -> String {
     let mut lines = Vec::from_iter(dry_run.then(|| "nothing was changed; the plan:".to_owned()));
-    lines.extend(answer.placement.as_ref().map(describe));
+    lines.extend(answer.placement.as_ref().map(status::placement_goal));
     lines.extend(answer.operation.as_ref().map(operations::describe));
     lines.push(match &*answer.moves {
         [] => "no replica has to be moved".to_owned(),

@@ -1,7 +1,5 @@
 //! `quorate admin portal`: which portals may register holders, and in which classes.
 
-use std::fmt::Write as _;
-
 use clap::{Args, Subcommand};
 use quorate_client::AdminClient;
 use quorate_common::{
@@ -71,8 +69,7 @@ pub(crate) async fn run(command: PortalCommand, context: &CliContext) -> Result<
     };
     let listed = list(context).await?;
     let text = |_| format!("{done}{}", render(&listed));
-    context.output.print_message(&listed, text)?;
-    Ok(Exit::Ok)
+    context.show(&listed, text)
 }
 
 impl PortalArgs {
@@ -114,20 +111,16 @@ async fn set(portal: Portal, context: &CliContext) -> Result<(), Failure> {
 }
 
 fn render(listed: &ListPortalsResponse) -> String {
-    let mut text = String::new();
-    for portal in &listed.portals {
+    if listed.portals.is_empty() {
+        return "no portal may register holders".to_owned();
+    }
+    let lines = listed.portals.iter().map(|portal| {
         let (name, program, classes) = (&portal.name, &portal.program, portal.classes.join(", "));
         let households = match portal.members_max {
             1 => String::new(),
             most => format!("; households of up to {most}"),
         };
-        _ = writeln!(
-            text,
-            "{name} may register in {program}: {classes}{households}"
-        );
-    }
-    if text.is_empty() {
-        text.push_str("no portal may register holders");
-    }
-    text.trim_end().to_owned()
+        format!("{name} may register in {program}: {classes}{households}")
+    });
+    lines.collect::<Vec<_>>().join("\n")
 }

@@ -72,7 +72,10 @@ pub(crate) enum ProgramCommand {
     #[command(after_help = EXIT_CODES_HELP)]
     Explain(Box<explain::ExplainArgs>),
     /// Add the file's new rules as shadow rules: counted, not enforced
-    Shadow(FileArgs),
+    Shadow {
+        /// The program, as YAML
+        file: PathBuf,
+    },
     /// Put a shadow or withdrawn rule in force
     Activate {
         /// The program's id
@@ -102,7 +105,10 @@ pub(crate) enum ProgramCommand {
     #[command(after_help = EXIT_CODES_HELP)]
     Remove(remove::RemoveArgs),
     /// Count what the shadow rules would have decided
-    ShadowCounts(NamedArgs),
+    ShadowCounts {
+        /// The program's id
+        program: ProgramId,
+    },
     /// List changes that await the approval of a second operator
     Changes,
     /// Make a change that another operator has proposed
@@ -132,23 +138,11 @@ pub(crate) struct Losses {
 }
 
 #[derive(Args, Debug)]
-pub(crate) struct FileArgs {
-    /// The program, as YAML
-    file: PathBuf,
-}
-
-#[derive(Args, Debug)]
 pub(crate) struct ReviewArgs {
     /// The program, as YAML
     file: PathBuf,
     #[command(flatten)]
     losses: Losses,
-}
-
-#[derive(Args, Debug)]
-pub(crate) struct NamedArgs {
-    /// The program's id
-    program: ProgramId,
 }
 
 #[derive(Args, Clone, Copy, Debug)]
@@ -194,7 +188,7 @@ pub(crate) async fn run(
             }
             None => explain::of_file(&args, output),
         },
-        ProgramCommand::Shadow(args) => shadow(&args.file, &context()?).await,
+        ProgramCommand::Shadow { file } => shadow(&file, &context()?).await,
         ProgramCommand::Activate {
             program,
             rule,
@@ -208,7 +202,7 @@ pub(crate) async fn run(
         } => rollback(program, rule, dry_run, &context()?).await,
         ProgramCommand::Revert(args) => revert(args, &context()?).await,
         ProgramCommand::Remove(args) => remove::run(&args, &context()?).await,
-        ProgramCommand::ShadowCounts(args) => counts::run(args.program, &context()?).await,
+        ProgramCommand::ShadowCounts { program } => counts::run(program, &context()?).await,
         ProgramCommand::Changes => approval::list(&context()?).await,
         ProgramCommand::Approve(args) => approval::approve(args, &context()?).await,
         ProgramCommand::Discard(args) => approval::discard(args, &context()?).await,
@@ -222,7 +216,7 @@ fn validate(args: &ReviewArgs, output: Output) -> Result<Exit, Failure> {
     let (program, warnings) = (file.program(), Warnings::show(review.warnings, output));
     hazard::refuse(review.hazards)?;
     let result = warnings.added_to(to_json(program));
-    output.print(&result, |painter| {
+    output.show(&result, |painter| {
         let rules = counted(program.rules().len(), "rule");
         let headline = format!("{} is valid: {rules}", program.id());
         match warnings.count() {
@@ -232,8 +226,7 @@ fn validate(args: &ReviewArgs, output: Output) -> Result<Exit, Failure> {
                 painter.paint(Style::Warning, &headline)
             }
         }
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 /// A file as the cluster's next version of its program, and the cluster's programs.
@@ -353,7 +346,7 @@ async fn revert(args: RevertArgs, context: &CliContext) -> Result<Exit, Failure>
 
 async fn list(context: &CliContext) -> Result<Exit, Failure> {
     let answer = stored::listed(context).await?;
-    context.output.print_message(&answer, |_| {
+    context.show(&answer, |_| {
         let rows = answer.programs.iter().map(|program| {
             let newest = program.rules.last();
             let is_default = program.id == answer.default_program;
@@ -375,8 +368,7 @@ async fn list(context: &CliContext) -> Result<Exit, Failure> {
             "default",
         ];
         output::table(head, &[1, 3], rows)
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 /// The program as the contract has it, with its supplement if it has one.
@@ -389,7 +381,7 @@ fn to_json(program: &Program) -> serde_json::Value {
 }
 
 fn show(program: &Program, output: Output) -> Result<Exit, Failure> {
-    output.print(&to_json(program), |painter| {
+    output.show(&to_json(program), |painter| {
         let sections = text::sections(program).into_iter();
         let texts = sections.map(|section| {
             let name = painter.paint(Style::Strong, &section.name);
@@ -398,16 +390,14 @@ fn show(program: &Program, output: Output) -> Result<Exit, Failure> {
             format!("{name}\n{}", output::facts(facts))
         });
         texts.collect::<Vec<_>>().join("\n\n")
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 fn show_file(program: &Program, output: Output) -> Result<Exit, Failure> {
     let text = yaml::write(program);
     let mut result = to_json(program);
     result["yaml"] = text.as_str().into();
-    output.print(&result, |_| text)?;
-    Ok(Exit::Ok)
+    output.show(&result, |_| text)
 }
 
 /// The table shows what changes at once, so only losses make it fail.

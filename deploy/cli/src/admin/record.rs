@@ -1,22 +1,18 @@
 //! `quorate admin record`: lists the records that were set aside, and rebuilds them.
 
 use clap::{Args, Subcommand};
-use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
-    ui::{
-        output::{Style, counted},
-        time,
-    },
+    ui::output::{Style, counted},
 };
 use quorate_proto::admin::{ListSetAsideRequest, RebuildRecordsRequest, SetAsideRecord};
 
 use super::report;
 use crate::{
     counter::args::PersonArgs,
-    rows::{Column, Kind, Row, RowFormat, Rows, number, text},
+    rows::{Column, Row, RowFormat, Rows, instant, number, text},
 };
 
 #[derive(Debug, Subcommand)]
@@ -55,14 +51,9 @@ pub(crate) async fn run(command: RecordCommand, context: &CliContext) -> Result<
 }
 
 async fn list(format: Option<RowFormat>, context: &CliContext) -> Result<Exit, Failure> {
-    let (operator, method) = (context.operator()?, AdminClient::list_set_aside);
-    let pages = operator.pages(
-        ListSetAsideRequest {},
-        method,
-        context.full_read_time_limit(),
-    );
+    let pages = context.pages(ListSetAsideRequest {}, AdminClient::list_set_aside);
     let pages = pages.await?;
-    let out = Rows::to_stdout(context.output, format, &context.time_zone)?;
+    let out = Rows::to_stdout(format, context)?;
     report::print(pages, |page| page.records, out, "no record is set aside").await
 }
 
@@ -83,9 +74,7 @@ async fn rebuild(args: RebuildArgs, context: &CliContext) -> Result<Exit, Failur
     let (operator, method) = (context.operator()?, AdminClient::rebuild_records);
     let answer = operator.change(request, method, context.full_read_time_limit());
     let answer = answer.await?;
-    context
-        .output
-        .print_message(&answer, |painter| match answer.rebuilt {
+    context.show(&answer, |painter| match answer.rebuilt {
             0 if is_by_id => {
                 "no record of this ID was listed as set aside; if the holder still cannot buy, check the ID".to_owned()
             }
@@ -94,46 +83,16 @@ async fn rebuild(args: RebuildArgs, context: &CliContext) -> Result<Exit, Failur
                 Style::Good,
                 &format!("REBUILT: {}", counted(count, "record")),
             ),
-        })?;
-    Ok(Exit::Ok)
+        })
 }
 
 impl Row for SetAsideRecord {
-    const COLUMNS: &'static [Column] = &[
-        text("name", 16),
-        text("program", 12),
-        number("shard", 5),
-        text("since", 24),
-        text("why", 0),
+    #[rustfmt::skip]
+    const COLUMNS: &'static [Column<Self>] = &[
+        text("name", |record: &Self| record.name.clone()).shown("name", 16),
+        text("program", |record: &Self| record.program.clone()).shown("program", 12),
+        number("shard", |record: &Self| record.shard.to_string()).shown("shard", 5),
+        instant("since", |record: &Self| record.since).shown("since", 24),
+        text("detail", |record: &Self| record.detail.clone()).shown("why", 0),
     ];
-
-    fn csv_header() -> String {
-        "name,program,shard,since,detail".to_owned()
-    }
-
-    fn kind(column: &str) -> Kind {
-        match column {
-            "since" => Kind::Time,
-            "shard" => Kind::Number,
-            _ => Kind::Text,
-        }
-    }
-
-    fn cells(&self, zone: &TimeZone) -> Vec<String> {
-        values(self, time::short(self.since, zone))
-    }
-
-    fn csv(&self, zone: &TimeZone) -> Vec<String> {
-        values(self, time::rfc3339(self.since, zone))
-    }
-}
-
-fn values(record: &SetAsideRecord, since: String) -> Vec<String> {
-    vec![
-        record.name.clone(),
-        record.program.clone(),
-        record.shard.to_string(),
-        since,
-        record.detail.clone(),
-    ]
 }

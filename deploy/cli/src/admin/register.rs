@@ -15,7 +15,6 @@ use quorate_common::{
 use quorate_policy::stored::Stored;
 use quorate_proto::{ids::ProgramId, program::Program};
 
-pub(crate) use self::row::correct as correct_row;
 use crate::counter::args::PersonArgs;
 
 #[derive(Debug, Subcommand)]

@@ -24,8 +24,8 @@ use quorate_common::{
 use quorate_core::distrust::Reapplied;
 use quorate_proto::{
     admin::{
-        GetStatusRequest, GetStatusResponse, LostShard, PlanRepairRequest, PlanRepairResponse,
-        ProblemKind, RepairShardsRequest, lost_shard::Source,
+        GetStatusResponse, LostShard, PlanRepairRequest, PlanRepairResponse, ProblemKind,
+        RepairShardsRequest, lost_shard::Source,
     },
     ids::Epoch,
 };
@@ -82,8 +82,7 @@ pub(crate) async fn run(args: RepairArgs, context: &CliContext) -> Result<Exit, 
     });
     let (mut archived, mut hazards) = (None, Vec::new());
     if args.from.is_none() && !args.without_archive && !plan.shards.is_empty() {
-        let status = context.admin(GetStatusRequest {}, AdminClient::get_status);
-        hazards.extend(unread_archive(&status.await?));
+        hazards.extend(unread_archive(&context.status().await?));
     }
     if let Some((place, key)) = args.from.zip(args.key)
         && !plan.shards.is_empty()
@@ -143,7 +142,7 @@ fn unread_archive(status: &GetStatusResponse) -> Option<Hazard> {
     let reports = status.archives.iter().filter_map(|it| it.report.as_ref());
     let places: Vec<&str> = reports.map(|report| &*report.place).collect();
     // Reports are kept only in memory, so after an outage of all machines the archive has no known place.
-    // A gateway of an earlier release has only the problem.
+    // A gateway of 1.2.0 has only the problem.
     let is_expected = status.archive_expected
         || (status.problems.iter()).any(|it| it.kind() == ProblemKind::ArchiverSilent);
     let archive = match places.as_slice() {
@@ -182,7 +181,7 @@ async fn repair(
         reapplied.add(&archived.refill(lost, epoch, context).await?);
     }
     let later = archived.map(|it| it.later(&repaired.shards, &reapplied));
-    context.output.print_message(&repaired, |painter| {
+    context.show(&repaired, |painter| {
         let headline = painter.paint(Style::Good, "REPAIRED: these shards work again");
         format!(
             "{headline}\n{}\n\nEach has one replica, and gets the others now: watch `quorate admin status`. If too few nodes run for all replicas, add nodes.\n\
@@ -190,8 +189,7 @@ async fn repair(
             render_shards(&repaired.shards, context),
             later.unwrap_or_default()
         )
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 fn interrupted(failure: Failure) -> Failure {

@@ -13,7 +13,7 @@ use std::io::Stdout;
 
 use clap::{Args, Subcommand};
 use jiff::civil::Date;
-use quorate_client::{AdminError, Operator, Pages};
+use quorate_client::{AdminError, Pages};
 use quorate_common::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
@@ -29,10 +29,10 @@ use crate::{
 pub(crate) enum ReportCommand {
     /// Sales that exceeded the ration, on paper or under an exception: where, when, by how much
     #[command(after_help = EXIT_CODES_HELP)]
-    OverQuota(over_quota::OverQuotaArgs),
+    OverQuota(flagged::FlaggedArgs),
     /// Every recorded sale that would have been denied as an ordinary online request: where, what and why
     #[command(after_help = EXIT_CODES_HELP)]
-    Irregular(irregular::IrregularArgs),
+    Irregular(flagged::FlaggedArgs),
     /// Sales and refusals by day, region and kind of site
     #[command(after_help = EXIT_CODES_HELP)]
     Daily(daily::DailyArgs),
@@ -68,17 +68,13 @@ pub(crate) struct ReportArgs {
 
 impl ReportArgs {
     /// Fails if the named days are in the wrong order, or erased.
-    async fn coverage(
-        &self,
-        source: Source,
-        operator: &Operator,
-        context: &CliContext,
-    ) -> Result<Coverage, Failure> {
+    async fn coverage(&self, source: Source, context: &CliContext) -> Result<Coverage, Failure> {
         if let Some((from, to)) = self.from.zip(self.to).filter(|(from, to)| from > to) {
             let what = format!("the first day, {from}, is after the last, {to}");
             return Err(Failure::usage(what).next("exchange --from and --to"));
         }
-        erased::coverage(source, [self.from, self.to], operator, context).await
+        let operator = context.operator()?;
+        erased::coverage(source, [self.from, self.to], &operator, context).await
     }
 
     /// The first and the last day, as in a request.
@@ -88,7 +84,7 @@ impl ReportArgs {
     }
 
     fn output(&self, coverage: &Coverage, context: &CliContext) -> Result<Rows<Stdout>, Failure> {
-        let out = Rows::to_stdout(context.output, self.format, &context.time_zone)?;
+        let out = Rows::to_stdout(self.format, context)?;
         Ok(out.beginning(coverage.complete_from))
     }
 }
@@ -125,8 +121,7 @@ pub(super) async fn print<Page, R: Row>(
 }
 
 fn incomplete(error: AdminError) -> Failure {
-    let cause = Failure::from(error);
-    let what = format!("the report is incomplete: {}", cause.what);
-    Failure { what, ..cause }
-        .next("run it again once the shard has recovered: `quorate admin status`")
+    Failure::from(error)
+        .with_effect("the report is incomplete")
+        .next("run it again; if that fails too, see `quorate admin status`")
 }

@@ -5,13 +5,14 @@ use quorate_client::{AdminClient, SaleLine};
 use quorate_common::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
-    ui::{case_file, show},
+    ui::counter::Counter,
 };
 use quorate_policy::stored::Stored;
 use quorate_proto::{
     admin::{CorrectSaleRequest, ReviewLargeSaleRequest, SettleSaleRequest},
     ids::SiteCode,
-    v1::SlipOutcome,
+    program::Program,
+    v1::{SlipOutcome, VoidRefusal},
 };
 
 use crate::counter::{
@@ -79,7 +80,8 @@ pub(crate) struct ReviewArgs {
 pub(super) async fn correct(args: CorrectArgs, context: &CliContext) -> Result<Exit, Failure> {
     let sale = args.sale.read(context).await?;
     let stored = Stored::read(context).await?;
-    let with_lines = stored.find(sale.program).filter(|it| it.takes_lines());
+    // The gateway refuses an unknown program, with a reason that scripts can read.
+    let program = stored.find(sale.program);
     let id = args.request.id(&context.env);
     let request = CorrectSaleRequest {
         request_id: id.to_string(),
@@ -95,12 +97,15 @@ pub(super) async fn correct(args: CorrectArgs, context: &CliContext) -> Result<E
         .write(id, request, method, context.time_limit)
         .await?;
     let answer = answer.result.unwrap_or_default();
-    context
-        .output
-        .print_message(&answer, |painter| match with_lines {
-            Some(program) => case_file::undone(program, &answer, painter),
-            None => show::void(&answer, Vec::new(), &context.time_zone, painter),
-        })?;
+    let advice = "a sale that awaits confirmation is undone with `quorate admin large-sale reject`";
+    let note = (answer.refusal() == VoidRefusal::SaleNotFound).then(|| ("note", advice.to_owned()));
+    let summary = program.map(Into::into).unwrap_or_default();
+    let counter = Counter {
+        zone: program.map_or(&context.time_zone, Program::zone),
+        ..context.counter(&summary)
+    };
+    let text = |_| counter.void(&answer, Vec::from_iter(note));
+    context.output.print_message(&answer, text)?;
     Ok(Exit::granted(answer.voided))
 }
 
@@ -130,9 +135,13 @@ pub(super) async fn settle(args: SettleArgs, context: &CliContext) -> Result<Exi
         .write(id, request, method, context.time_limit)
         .await?;
     let answer = answer.result.unwrap_or_default();
-    context.output.print_message(&answer, |painter| {
-        case_file::settled(program, &answer, painter)
-    })?;
+    let summary = program.into();
+    let counter = Counter {
+        zone: program.zone(),
+        ..context.counter(&summary)
+    };
+    let text = |_| counter.settlement(&answer, Vec::new());
+    context.output.print_message(&answer, text)?;
     Ok(Exit::granted(answer.settled))
 }
 

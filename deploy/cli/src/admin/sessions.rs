@@ -7,7 +7,7 @@ use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
-    ui::output::{Style, table},
+    ui::output::table,
 };
 use quorate_proto::{
     admin::{
@@ -53,33 +53,25 @@ pub(crate) struct LimitArgs {
 
 pub(crate) async fn run(command: SessionsCommand, context: &CliContext) -> Result<Exit, Failure> {
     match command {
-        SessionsCommand::Limit(args) => limit(args, context).await?,
-        SessionsCommand::Limits => limits(context).await?,
-        SessionsCommand::Forget { site } => forget(site, context).await?,
+        SessionsCommand::Limit(args) => limit(args, context).await,
+        SessionsCommand::Limits => limits(context).await,
+        SessionsCommand::Forget { site } => forget(site, context).await,
     }
-    Ok(Exit::Ok)
 }
 
-async fn limit(args: LimitArgs, context: &CliContext) -> Result<(), Failure> {
+async fn limit(args: LimitArgs, context: &CliContext) -> Result<Exit, Failure> {
     let request = LimitSessionsRequest {
         site_type: args.site_type.to_string(),
         terminals_max: args.terminals.map(NonZeroU32::get),
         dry_run: args.dry_run,
     };
     let answer = context.change(request, AdminClient::limit_sessions).await?;
-    context.output.print_message(&answer, |painter| {
-        painter.paint(Style::Good, &describe(args, &answer))
-    })
+    context.done(&answer, &describe(args, &answer))
 }
 
 fn describe(args: LimitArgs, answer: &LimitSessionsResponse) -> String {
-    let LimitArgs {
-        site_type,
-        terminals,
-        dry_run,
-        ..
-    } = args;
-    let at_once = match terminals.map(NonZeroU32::get) {
+    let site_type = args.site_type;
+    let at_once = match args.terminals.map(NonZeroU32::get) {
         None => "any number of terminals".to_owned(),
         Some(1) => "one terminal".to_owned(),
         Some(terminals) => format!("{terminals} terminals"),
@@ -88,7 +80,7 @@ fn describe(args: LimitArgs, answer: &LimitSessionsResponse) -> String {
         None => "any number".to_owned(),
         Some(previous) => previous.to_string(),
     };
-    match (answer.changed, dry_run) {
+    match (answer.changed, args.dry_run) {
         (false, _) => format!("a site of type {site_type} could have {at_once} logged in already"),
         (true, true) => {
             format!("a site of type {site_type} could have {at_once} logged in, now: {before}")
@@ -100,10 +92,10 @@ fn describe(args: LimitArgs, answer: &LimitSessionsResponse) -> String {
     }
 }
 
-async fn limits(context: &CliContext) -> Result<(), Failure> {
+async fn limits(context: &CliContext) -> Result<Exit, Failure> {
     let method = AdminClient::list_session_limits;
     let answer = context.admin(ListSessionLimitsRequest {}, method).await?;
-    context.output.print_message(&answer, |_| {
+    context.show(&answer, |_| {
         if answer.limits.is_empty() {
             return "every site can have any number of terminals logged in".to_owned();
         }
@@ -113,19 +105,17 @@ async fn limits(context: &CliContext) -> Result<(), Failure> {
     })
 }
 
-async fn forget(site: SiteCode, context: &CliContext) -> Result<(), Failure> {
+async fn forget(site: SiteCode, context: &CliContext) -> Result<Exit, Failure> {
     let request = ForgetSessionsRequest {
         site_code: site.to_string(),
     };
     let method = AdminClient::forget_sessions;
     let answer = context.change(request, method).await?;
-    context.output.print_message(&answer, |painter| {
-        let text = match answer.terminals {
-            0 => format!("no terminal of site {site} was counted"),
-            terminals => format!("places freed at site {site}: {terminals}"),
-        };
-        painter.paint(Style::Good, &text)
-    })
+    let text = match answer.terminals {
+        0 => format!("no terminal of site {site} was counted"),
+        terminals => format!("places freed at site {site}: {terminals}"),
+    };
+    context.done(&answer, &text)
 }
 
 #[cfg(test)]

@@ -9,7 +9,6 @@ use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     hazard::{self, Hazard},
-    ui::output::Style,
 };
 use quorate_policy::stored::Stored;
 use quorate_proto::{
@@ -43,9 +42,8 @@ pub(crate) struct SiteArgs {
 
 #[derive(Args, Debug)]
 pub(crate) struct CloseArgs {
-    /// The site's code
-    #[arg(value_name = "CODE")]
-    site: SiteCode,
+    #[command(flatten)]
+    named: SiteArgs,
 
     /// Close it although a rule ties holders to their own site: those whom the register still ties to this one cannot buy
     #[arg(long)]
@@ -115,7 +113,7 @@ fn ties_holders(program: &Program, now_ms: i64) -> bool {
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Status {
+pub(super) enum Status {
     Open,
     Suspended,
     Closed,
@@ -123,14 +121,18 @@ enum Status {
 
 impl Status {
     const fn of(listed: &ListedSite) -> Self {
-        match (listed.closed, listed.suspended) {
+        Self::new(listed.closed, listed.suspended)
+    }
+
+    pub(super) const fn new(is_closed: bool, is_suspended: bool) -> Self {
+        match (is_closed, is_suspended) {
             (true, _) => Self::Closed,
             (false, true) => Self::Suspended,
             (false, false) => Self::Open,
         }
     }
 
-    const fn name(self) -> &'static str {
+    pub(super) const fn name(self) -> &'static str {
         match self {
             Self::Open => "open",
             Self::Suspended => "suspended",
@@ -162,7 +164,7 @@ async fn status_of(
 }
 
 async fn close(args: CloseArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let (site, operator) = (args.site, context.operator()?);
+    let (site, operator) = (args.named.site, context.operator()?);
     let programs = stranding_programs(site.as_str(), &operator, context).await?;
     hazard::confirm(programs.iter().map(|program| {
         let effect =
@@ -180,20 +182,19 @@ async fn set(site: SiteCode, status: Status, context: &CliContext) -> Result<Exi
         closed: status == Status::Closed,
     };
     let answer = context.change(request, AdminClient::suspend_site).await?;
-    context.output.print_message(&answer, |painter| {
-        let text = match (status, answer.changed) {
-            (Status::Suspended, true) => {
-                format!("site {site} is suspended: its terminals are refused within seconds, except for slips")
-            }
-            (Status::Suspended, false) => format!("site {site} was suspended already"),
-            (Status::Closed, true) => format!(
-                "site {site} is closed: within seconds, its terminals are refused, except for slips, and the public no longer sees it"
-            ),
-            (Status::Closed, false) => format!("site {site} was closed already"),
-            (Status::Open, true) => format!("site {site} may sell again within seconds"),
-            (Status::Open, false) => format!("site {site} was neither suspended nor closed"),
-        };
-        painter.paint(Style::Good, &text)
-    })?;
-    Ok(Exit::Ok)
+    let text = match (status, answer.changed) {
+        (Status::Suspended, true) => {
+            format!(
+                "site {site} is suspended: its terminals are refused within seconds, except for slips"
+            )
+        }
+        (Status::Suspended, false) => format!("site {site} was suspended already"),
+        (Status::Closed, true) => format!(
+            "site {site} is closed: within seconds, its terminals are refused, except for slips, and the public no longer sees it"
+        ),
+        (Status::Closed, false) => format!("site {site} was closed already"),
+        (Status::Open, true) => format!("site {site} may sell again within seconds"),
+        (Status::Open, false) => format!("site {site} was neither suspended nor closed"),
+    };
+    context.done(&answer, &text)
 }

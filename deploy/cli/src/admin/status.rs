@@ -2,7 +2,6 @@
 
 use clap::Args;
 use jiff::tz::TimeZone;
-use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -12,11 +11,11 @@ use quorate_common::{
     },
 };
 use quorate_proto::admin::{
-    ArchiveStatus, GetStatusRequest, GetStatusResponse, Health, Problem, ProblemKind,
-    ReplicaStatus, Selling, ShardStatus,
+    ArchiveStatus, GetStatusResponse, Health, Placement, Problem, ProblemKind, ReplicaStatus,
+    Selling, ShardStatus,
 };
 
-use super::{majority, placement};
+use super::majority;
 
 /// All pairs of three zones. The JSON output has every pair.
 const ZONE_LINES_SHOWN: usize = 3;
@@ -30,8 +29,7 @@ pub(crate) struct StatusArgs {
 }
 
 pub(crate) async fn run(args: &StatusArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let method = AdminClient::get_status;
-    let status = context.admin(GetStatusRequest {}, method).await?;
+    let status = context.status().await?;
     let own = context.file.operator()?;
     let status = with_expiries(status, &own.ca_pem, &own.cert_pem, context);
     context
@@ -64,7 +62,6 @@ pub(crate) fn with_expiries(
 
 /// The exit code of `--check`.
 fn verdict(status: &GetStatusResponse) -> Exit {
-    // A gateway of an earlier release reports only the leaders.
     let is_stopped = |shard: &ShardStatus| {
         shard.leader().is_none() || status.shards_without_leader.contains(&shard.shard)
     };
@@ -124,38 +121,37 @@ fn render(status: &GetStatusResponse, painter: Painter) -> String {
         "" => headline,
         detail => format!("{headline}: {detail}"),
     };
-    let headline = match majority::advice(status) {
-        Some(advice) => format!("{headline}\n{}", painter.paint(Style::Bad, &advice)),
-        None => headline,
-    };
-    let headline = match tolerated_silence(status) {
-        Some(summary) => format!("{headline}\n{summary}"),
-        None => headline,
-    };
-    let headline = match &*status.founding {
-        "" => headline,
-        founding => format!("{headline}\nfounding {founding}"),
-    };
-    let headline = match &status.placement {
-        Some(goal) => format!("{headline}\n{}", placement::describe(goal)),
-        None => headline,
-    };
-    let headline = match status.upgrade.as_ref().and_then(super::upgrade::unfinished) {
-        Some(upgrade) => format!("{headline}\n{}", painter.paint(Style::Warning, &upgrade)),
-        None => headline,
-    };
+    let upgrade = status.upgrade.as_ref().and_then(super::upgrade::unfinished);
+    let heading = [
+        Some(headline),
+        majority::advice(status).map(|advice| painter.paint(Style::Bad, &advice)),
+        tolerated_silence(status),
+        (!status.founding.is_empty()).then(|| format!("founding {}", status.founding)),
+        status.placement.as_ref().map(placement_goal),
+        upgrade.map(|upgrade| painter.paint(Style::Warning, &upgrade)),
+    ];
+    let heading: Vec<_> = heading.into_iter().flatten().collect();
     let tables = [nodes(status), shards(status), programs(status)];
-    let parts = [headline].into_iter().chain(selling(status, painter));
+    let parts = [heading.join("\n"), selling(status, painter)].into_iter();
     let parts = parts.chain(bottlenecks(status, painter));
     let parts = parts.chain(round_trips(status));
     let parts = parts.chain(status.archives.iter().filter_map(archive));
     parts.chain(tables).collect::<Vec<_>>().join("\n\n")
 }
 
-/// Whether people can buy, and each problem. `None` if the gateway is of an earlier release.
-fn selling(status: &GetStatusResponse, painter: Painter) -> Option<String> {
+/// The goal in one line.
+pub(super) fn placement_goal(goal: &Placement) -> String {
+    let leaders = match &*goal.leader_zones {
+        [] => "all zones".to_owned(),
+        zones => zones.join(", or else "),
+    };
+    let replicas = goal.replicas;
+    format!("placement goal: {replicas} replicas, leaders in {leaders}")
+}
+
+/// Whether people can buy, and each problem.
+fn selling(status: &GetStatusResponse, painter: Painter) -> String {
     let (style, verdict) = match status.selling() {
-        Selling::Unspecified => return None,
         Selling::Yes if status.problems.is_empty() => (Style::Good, "people can buy"),
         Selling::Yes => (Style::Warning, "people can buy, but:"),
         Selling::Partly => (Style::Bad, "some people cannot buy:"),
@@ -167,7 +163,7 @@ fn selling(status: &GetStatusResponse, painter: Painter) -> Option<String> {
             Style::Warning,
             "the next call will show whether people can buy:",
         ),
-        Selling::Unknown => (Style::Bad, "people probably cannot buy:"),
+        Selling::Unknown | Selling::Unspecified => (Style::Bad, "people probably cannot buy:"),
         Selling::No => (Style::Bad, "nobody can buy:"),
     };
     let mut lines = vec![painter.paint(style, verdict)];
@@ -176,7 +172,7 @@ fn selling(status: &GetStatusResponse, painter: Painter) -> Option<String> {
     if let Some(gateway) = answering.filter(|_| !status.problems.is_empty()) {
         lines.push(format!("answered by {}", gateway.name));
     }
-    Some(lines.join("\n"))
+    lines.join("\n")
 }
 
 /// Whether the worst problem is that earlier calls have failed.

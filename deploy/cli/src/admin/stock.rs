@@ -18,8 +18,8 @@ use quorate_common::{
     },
 };
 use quorate_proto::{
-    admin::{AcceptStockRequest, GetUpgradeRequest, Health, StockDifference},
-    ids::{ClusterVersion, SiteCode},
+    admin::{AcceptStockRequest, Health, StockDifference},
+    ids::SiteCode,
 };
 use serde_json::json;
 use sha2::{Digest as _, Sha256};
@@ -58,7 +58,6 @@ pub(crate) struct AcceptArgs {
 
 pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<Exit, Failure> {
     let (StockCommand::Accept(args), operator) = (command, context.operator()?);
-    require_version(context).await?;
     let mut differences = find(&operator, context).await?;
     let is_named =
         |it: &StockDifference| args.site.iter().any(|code| code.as_str() == it.site_code);
@@ -83,7 +82,7 @@ pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<E
         "accepted": confirmed.is_some(),
     });
     let quantities = verify::Quantities::read(context).await;
-    context.output.print(&result, |painter| {
+    context.output.show(&result, |painter| {
         let Some(code) = &code else {
             return match found {
                 0 => "the stock of all sites agrees with the records; there is nothing to accept".to_owned(),
@@ -100,23 +99,10 @@ pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<E
         }
         format!(
             "{table}\n\nNothing was changed. Accepting {count} changes no stock and no ration; later verifications no longer \
-             report them.\nFrom cluster version 7 on, today's statements book them as corrected or lost.\n\
+             report them.\nToday's statements book them as corrected or lost.\n\
              To do so, run the command again with --confirm {code} --reason TEXT"
         )
-    })?;
-    Ok(Exit::Ok)
-}
-
-/// A verification can take hours, so this is asked first.
-async fn require_version(context: &CliContext) -> Result<(), Failure> {
-    let answer = context.admin(GetUpgradeRequest {}, AdminClient::get_upgrade);
-    let version = answer.await?.upgrade.unwrap_or_default().cluster_version;
-    let needed = ClusterVersion::SIXTH;
-    if version < needed.get() {
-        let what = format!("this needs cluster version {needed}, and the cluster is at {version}");
-        return Err(Failure::usage(what).next("finish the upgrade"));
-    }
-    Ok(())
+    })
 }
 
 /// Every difference that a new verification finds.
@@ -129,12 +115,7 @@ async fn find(operator: &Operator, context: &CliContext) -> Result<Vec<StockDiff
         return Err(Failure::new(Exit::Unavailable, what)
             .next("run the command again when `quorate admin status` is healthy"));
     }
-    let differences = [stock.differences, found.more_differences].concat();
-    if differences.iter().any(|it| it.offset.is_none()) {
-        let what = "the gateway is of an earlier release, which cannot accept differences";
-        return Err(Failure::usage(what).next("upgrade the gateways"));
-    }
-    Ok(differences)
+    Ok([stock.differences, found.more_differences].concat())
 }
 
 /// Depends on the differences, and not on what is on hand, which changes with every sale.

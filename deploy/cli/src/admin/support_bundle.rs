@@ -113,7 +113,7 @@ pub(super) async fn run(
     });
     let index = Part::json("contents.json", Ok(&contents));
     write(&path, [&index].into_iter().chain(&parts), now)?;
-    output.print(&contents, |painter| {
+    output.show(&contents, |painter| {
         let done = format!(
             "wrote {} with {} files",
             path.display(),
@@ -125,8 +125,7 @@ pub(super) async fn run(
         let note =
             "\nIt names machines, sites and operators, but has no national ID, sale or secret.";
         painter.paint(Style::Good, &done) + &missing.collect::<String>() + note
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 fn write<'p>(

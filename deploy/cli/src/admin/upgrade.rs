@@ -9,8 +9,8 @@ use quorate_common::{
     ui::output::{counted_as, table},
 };
 use quorate_proto::admin::{
-    FinishUpgradeRequest, GatewayState, GetStatusRequest, GetStatusResponse, GetUpgradeRequest,
-    HoldUpgradeRequest, NodeVersions, Upgrade,
+    FinishUpgradeRequest, GatewayState, GetStatusResponse, GetUpgradeRequest, HoldUpgradeRequest,
+    NodeVersions, Upgrade,
 };
 
 #[derive(Clone, Copy, Debug, Subcommand)]
@@ -41,8 +41,7 @@ pub(crate) async fn run(command: UpgradeCommand, context: &CliContext) -> Result
         UpgradeCommand::Finish { with_older_servers } => {
             // A repeated `finish` changes nothing, so it does no harm.
             if current().await?.as_ref().and_then(unfinished).is_some() {
-                let status = context.admin(GetStatusRequest {}, AdminClient::get_status);
-                hazard::confirm(older_servers(&status.await?, with_older_servers))?;
+                hazard::confirm(older_servers(&context.status().await?, with_older_servers))?;
             }
             let method = AdminClient::finish_upgrade;
             let answer = context.change(FinishUpgradeRequest {}, method).await?;
@@ -50,10 +49,7 @@ pub(crate) async fn run(command: UpgradeCommand, context: &CliContext) -> Result
         }
     };
     let upgrade = upgrade.unwrap_or_default();
-    context
-        .output
-        .print_message(&upgrade, |_| describe(&upgrade))?;
-    Ok(Exit::Ok)
+    context.show(&upgrade, |_| describe(&upgrade))
 }
 
 /// What an upgrade waits for; `None` if none is under way.

@@ -145,10 +145,8 @@ fn short_digest(digest: &[u8]) -> String {
 pub(super) fn differences(differences: &[StockDifference], quantities: &Quantities) -> String {
     let rows = differences.iter().map(|difference| {
         let quantity = |steps| quantities.of_product(&difference.product, steps);
-        // A gateway of an earlier release does not say.
-        let more = |steps: i64| match (&difference.offset, steps) {
-            (None, _) => "-".to_owned(),
-            (_, 1..) => format!("+{}", quantity(steps)),
+        let more = |steps: i64| match steps {
+            1.. => format!("+{}", quantity(steps)),
             _ => quantity(steps),
         };
         [

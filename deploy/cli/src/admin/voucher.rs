@@ -1,7 +1,6 @@
 //! `quorate admin voucher issue`: numbers for household vouchers.
 
 use clap::Subcommand;
-use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
@@ -12,7 +11,7 @@ use quorate_proto::{
     limits,
 };
 
-use crate::rows::{Column, Kind, Row, RowFormat, Rows, text};
+use crate::rows::{Column, Row, RowFormat, Rows, text};
 
 #[derive(Debug, Subcommand)]
 pub(crate) enum VoucherCommand {
@@ -29,29 +28,16 @@ pub(crate) enum VoucherCommand {
 }
 
 impl Row for Voucher {
-    const COLUMNS: &'static [Column] = &[text("number", 23)];
-
-    fn csv_header() -> String {
-        "number".to_owned()
-    }
-
-    fn kind(_: &str) -> Kind {
-        Kind::Text
-    }
-
-    fn cells(&self, _: &TimeZone) -> Vec<String> {
-        vec![self.number.clone()]
-    }
-
-    fn csv(&self, zone: &TimeZone) -> Vec<String> {
-        self.cells(zone)
-    }
+    #[rustfmt::skip]
+    const COLUMNS: &'static [Column<Self>] = &[
+        text("number", |voucher: &Self| voucher.number.clone()).shown("number", 23),
+    ];
 }
 
 pub(crate) async fn run(command: VoucherCommand, context: &CliContext) -> Result<Exit, Failure> {
     let VoucherCommand::Issue { count, format } = command;
     let operator = context.operator()?;
-    let mut out = Rows::to_stdout(context.output, format, &context.time_zone)?;
+    let mut out = Rows::to_stdout(format, context)?;
     let mut missing = count;
     while missing > 0 {
         let request = IssueVouchersRequest {

@@ -44,8 +44,7 @@ impl Desk {
             after: log.chain.number(),
             citizen: None,
         };
-        let (method, time_limit) = (AdminClient::list_audit, self.context.full_read_time_limit());
-        let mut pages = self.operator.pages(request, method, time_limit).await?;
+        let mut pages = self.pages(request, AdminClient::list_audit).await?;
         while let Some(page) = pages.next().await? {
             page.entries.into_iter().for_each(|entry| log.add(entry));
         }

@@ -5,15 +5,16 @@
 use quorate_client::{AdminClient, NationalId};
 use quorate_common::{exit::Failure, ui::json};
 use quorate_proto::{
-    admin::{GetHolderRequest, ListCitizenSalesRequest, ReportOverQuotaRequest},
+    admin::{
+        GetHolderRequest, ListCitizenSalesRequest, ReportOverQuotaRequest, ReportOverQuotaResponse,
+    },
     card::{self, Card},
     status::ErrorReason,
-    time::instant,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
 
-use super::{Desk, limits};
+use super::{Desk, limits, pages};
 use crate::admin::{sales_of_holder, sites::unless_open};
 
 #[derive(Deserialize)]
@@ -50,40 +51,28 @@ impl Desk {
             program: program.clone(),
         };
         let (method, time_limit) = (AdminClient::get_holder, self.context.time_limit);
-        let holder = self.operator.call(request, method, time_limit).await;
-        let holder = match holder.map_err(Failure::from) {
-            Ok(mut holder) => {
-                holder.balance.take_if(|_| !lookup.with_balance);
-                Some(holder)
-            }
-            // Before cluster version 5, only the sales can be shown.
-            Err(failure)
-                if lookup.with_sales && failure.reason == Some(ErrorReason::InvalidField) =>
-            {
-                None
-            }
-            Err(failure) => return Err(failure),
-        };
+        let mut holder = self.operator.call(request, method, time_limit).await?;
+        holder.balance.take_if(|_| !lookup.with_balance);
         let mut sales = None;
         if lookup.with_sales {
             let program = program.clone();
             let request = ListCitizenSalesRequest { citizen, program };
             sales = Some(sales_of_holder(&self.operator, request, time_limit).await?);
         }
-        let denials = holder.iter().flat_map(|holder| &holder.denials);
+        let denials = holder.denials.iter();
         let sold_at = sales.iter().flatten().map(|sale| sale.site_code.clone());
         let codes = sold_at.chain(denials.map(|denial| denial.site_code.clone()));
-        let row = holder.as_ref().and_then(|holder| holder.row.as_ref());
+        let row = holder.row.as_ref();
         let codes = codes.chain(row.and_then(|row| row.own_site.clone()));
         let sites = self.site_names(codes.collect()).await?;
-        let balance = holder.as_ref().and_then(|holder| holder.balance.as_ref());
+        let balance = holder.balance.as_ref();
         let own_site = balance.map_or("", |balance| &balance.own_site_code);
         let own_site_status = unless_open(own_site, &self.operator, &self.context).await;
         Ok(json!({
             "program": program,
             "scheme": scheme,
             "card_serial": card.map(|card| card.serial),
-            "holder": holder.as_ref().map(json::value),
+            "holder": json::value(&holder),
             "sales": sales.map(|sales| sales.iter().map(json::value).collect::<Vec<_>>()),
             "sites": sites,
             "own_site_status": own_site_status,
@@ -92,20 +81,15 @@ impl Desk {
 
     /// The oldest paper sales that await review, and how many there are.
     pub(super) async fn awaiting(&self) -> Result<Value, Failure> {
-        let (request, method) = (
-            ReportOverQuotaRequest::default(),
-            AdminClient::report_over_quota,
-        );
-        let time_limit = self.context.full_read_time_limit();
-        let mut pages = self.operator.pages(request, method, time_limit).await?;
-        let (mut sales, mut total) = (Vec::new(), 0_usize);
-        while let Some(mut page) = pages.next().await? {
-            page.sales.retain(|sale| sale.awaits_confirmation);
-            total += page.sales.len();
-            sales.extend(page.sales);
-            sales.sort_by_key(|sale| instant(sale.sold_at));
-            sales.truncate(limits::AWAITING_SHOWN_MAX);
-        }
+        let request = ReportOverQuotaRequest::default();
+        let pages = self.pages(request, AdminClient::report_over_quota).await?;
+        let sales = |page: ReportOverQuotaResponse| {
+            page.sales
+                .into_iter()
+                .filter(|sale| sale.awaits_confirmation)
+        };
+        let most = limits::AWAITING_SHOWN_MAX;
+        let (mut sales, total) = pages::oldest(pages, sales, |sale| sale.sold_at, most).await?;
         let codes = sales.iter().map(|sale| sale.site_code.clone()).collect();
         let names = self.site_names(codes).await?;
         for sale in &mut sales {

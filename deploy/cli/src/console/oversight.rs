@@ -5,7 +5,7 @@ use quorate_common::{exit::Failure, ui::json};
 use quorate_proto::admin::ReportHelpDeskRequest;
 use serde_json::{Value, json};
 
-use super::{Desk, limits, message, workbook};
+use super::{Desk, limits, message, pages, workbook};
 use crate::{
     erased::Source,
     rows::{RowFormat, Rows},
@@ -25,18 +25,9 @@ impl Desk {
             &request.last_date,
         )
         .await?;
-        let time_limit = self.context.full_read_time_limit();
-        let method = AdminClient::report_help_desk;
-        let mut pages = self.operator.pages(request, method, time_limit).await?;
-        let mut days = Vec::new();
-        while let Some(page) = pages.next().await? {
-            days.extend(page.days);
-            if days.len() > limits::HELP_DESK_ROWS_MAX {
-                return Err(Failure::usage("this report is too large for a page").next(
-                    "choose fewer days, or run `quorate admin report help-desk --format xlsx`",
-                ));
-            }
-        }
+        let pages = self.pages(request, AdminClient::report_help_desk).await?;
+        let most = limits::HELP_DESK_ROWS_MAX;
+        let days = pages::all(pages, |page| page.days, most, "help-desk").await?;
         let out = Rows::to_file(self.context.output, format, &self.context.time_zone);
         if format == RowFormat::Xlsx {
             return workbook::answer(out, days).await;

@@ -145,7 +145,7 @@ fn check(text: &str, stored: &[Program], abandoned_ms: Option<i64>, now_ms: i64)
         json!({
             "program": json::value(&admin::Program::from(program)),
             "supplement": program.supplement().as_ref().map(json::value),
-            "needs_supplement": stored::needs_supplement(current, program),
+            "has_own_sites": current.into_iter().chain([program]).any(|program| program.supplement().is_some()),
             "differences": text::differences(current, program),
             "effect": effect.to_json(),
         })

@@ -8,7 +8,7 @@ use quorate_common::{
 use quorate_proto::admin::ReportDailyRequest;
 use serde_json::{Value, json};
 
-use super::{Desk, limits, message, workbook};
+use super::{Desk, limits, message, pages, workbook};
 use crate::{
     erased::Source,
     rows::{RowFormat, Rows},
@@ -22,17 +22,8 @@ impl Desk {
         let source = Source::Counts(program.id());
         self.begin_report(source, &mut request.first_date, &request.last_date)
             .await?;
-        let time_limit = self.context.full_read_time_limit();
-        let method = AdminClient::report_daily;
-        let mut pages = self.operator.pages(request, method, time_limit).await?;
-        let mut days = Vec::new();
-        while let Some(page) = pages.next().await? {
-            days.extend(page.days);
-            if days.len() > limits::REPORT_ROWS_MAX {
-                return Err(Failure::usage("this report is too large for a page")
-                    .next("choose fewer days, or run `quorate admin report daily --format xlsx`"));
-            }
-        }
+        let pages = self.pages(request, AdminClient::report_daily).await?;
+        let days = pages::all(pages, |page| page.days, limits::REPORT_ROWS_MAX, "daily").await?;
         let out = Rows::to_file(self.context.output, format, program.zone())
             .about("program", program.id().to_string())
             .detailed(daily::details(&program, &days));

@@ -58,7 +58,7 @@ pub(super) async fn run(
 
     let context = file.resolve(&file.value.context);
     let context = CliContext::at(&context, common, output, env.clone())?;
-    // A gateway of an earlier release would ignore the person, and give everybody the roles of an operator's certificate.
+    // With an operator's certificate, the console would have roles of its own.
     config::console::check_certificate(&context.file)?;
     let desk = Desk::new(context, true)?;
 

@@ -10,7 +10,7 @@ use quorate_proto::{
 };
 use serde_json::{Map, Value, json};
 
-use super::{Desk, limits, message, workbook};
+use super::{Desk, limits, message, pages, workbook};
 use crate::{
     rows::{RowFormat, Rows},
     statement::{decimal, handed_over, thousandths},
@@ -55,18 +55,19 @@ impl Desk {
         };
         let mut products = BTreeMap::<String, Summary>::new();
         let mut all = Some(Vec::new());
-        self.read_statements(request, |line| {
-            products
-                .entry(line.product.clone())
-                .or_default()
-                .add(&line)?;
-            all.take_if(|all| all.len() == limits::STATEMENT_LINES_MAX);
-            if let Some(all) = &mut all {
-                all.push(line);
+        let mut pages = self.pages(request, AdminClient::report_sites).await?;
+        while let Some(page) = pages.next().await? {
+            for line in page.lines {
+                products
+                    .entry(line.product.clone())
+                    .or_default()
+                    .add(&line)?;
+                all.take_if(|all| all.len() == limits::STATEMENT_LINES_MAX);
+                if let Some(all) = &mut all {
+                    all.push(line);
+                }
             }
-            Ok(())
-        })
-        .await?;
+        }
         let products = products
             .into_iter()
             .map(|(id, summary)| (id, summary.to_json()));
@@ -82,12 +83,8 @@ impl Desk {
         if request.site_code.is_empty() {
             return Err(Failure::usage("the site's code is missing"));
         }
-        let mut lines = Vec::new();
-        self.read_statements(request.clone(), |line| {
-            lines.push(line);
-            Ok(())
-        })
-        .await?;
+        let pages = self.pages(request.clone(), AdminClient::report_sites);
+        let lines = pages::all(pages.await?, |page| page.lines, usize::MAX, "sites").await?;
         let csv = self.statements_file(RowFormat::Csv).text(&lines)?;
         let shown = |line: &StatementLine| {
             let mut shown = json::value(line);
@@ -105,31 +102,11 @@ impl Desk {
 
     /// The lines of all sites, or of one.
     pub(super) async fn statements_workbook(&self, request: Value) -> Result<Value, Failure> {
-        let mut lines = Vec::new();
-        self.read_statements(message(request)?, |line| {
-            if lines.len() == limits::STATEMENT_LINES_MAX {
-                return Err(Failure::usage("these statements are too large for a page")
-                    .next("run `quorate admin report sites --format xlsx`"));
-            }
-            lines.push(line);
-            Ok(())
-        })
-        .await?;
+        let request: ReportSitesRequest = message(request)?;
+        let pages = self.pages(request, AdminClient::report_sites).await?;
+        let most = limits::STATEMENT_LINES_MAX;
+        let lines = pages::all(pages, |page| page.lines, most, "sites").await?;
         workbook::answer(self.statements_file(RowFormat::Xlsx), lines).await
-    }
-
-    async fn read_statements(
-        &self,
-        request: ReportSitesRequest,
-        mut take: impl FnMut(StatementLine) -> Result<(), Failure>,
-    ) -> Result<(), Failure> {
-        let time_limit = self.context.full_read_time_limit();
-        let method = AdminClient::report_sites;
-        let mut pages = self.operator.pages(request, method, time_limit).await?;
-        while let Some(page) = pages.next().await? {
-            page.lines.into_iter().try_for_each(&mut take)?;
-        }
-        Ok(())
     }
 
     fn statements_file(&self, format: RowFormat) -> Rows<Vec<u8>> {
@@ -142,8 +119,8 @@ impl Desk {
 struct Summary {
     sites: u64,
     handed_over: i128,
-    /// By [`FIGURES`]. `None`: the gateway is of a release that lacks the figure.
-    sums: [Option<i128>; FIGURES.len()],
+    /// By [`FIGURES`].
+    sums: [i128; FIGURES.len()],
     regions: BTreeMap<String, Supply>,
     irregular: Ranking,
     variance: Ranking,
@@ -174,9 +151,7 @@ impl Summary {
         self.sites += 1;
         self.handed_over += handed_over(line)?;
         for (sum, (_, figure)) in self.sums.iter_mut().zip(FIGURES) {
-            if !figure(line).is_empty() {
-                *sum.get_or_insert(0) += thousandths(figure(line))?;
-            }
+            *sum += thousandths(figure(line))?;
         }
         let closing = thousandths(&line.closing)?;
         let supply = self.regions.entry(line.region.clone()).or_default();
@@ -200,10 +175,9 @@ impl Summary {
     }
 
     fn to_json(&self) -> Value {
-        let sums = FIGURES.iter().zip(self.sums);
-        let total =
-            sums.filter_map(|((name, _), sum)| Some(((*name).to_owned(), decimal(sum?).into())));
-        let total = total.chain([("handed_over".to_owned(), decimal(self.handed_over).into())]);
+        let sums = FIGURES.iter().map(|(name, _)| *name).zip(self.sums);
+        let sums = sums.chain([("handed_over", self.handed_over)]);
+        let total = sums.map(|(name, sum)| (name, decimal(sum)));
         let regions = self.regions.iter().map(|(region, supply)| {
             json!({
                 "region": region,
@@ -215,7 +189,7 @@ impl Summary {
         });
         json!({
             "sites": self.sites,
-            "total": total.collect::<Map<_, _>>(),
+            "total": total.collect::<Value>(),
             "regions": regions.collect::<Value>(),
             "irregular": self.irregular.to_json(),
             "variance": self.variance.to_json(),
@@ -287,13 +261,8 @@ mod tests {
         assert_eq!(summary["regions"][0], north);
         assert_eq!(summary["total"]["handed_over"], "10.295");
         assert_eq!(summary["is_closed"], true);
+        assert!(summary["recheck_from"].is_null());
         assert!(thousandths("0.0001").is_err());
-    }
-
-    #[test]
-    fn a_figure_that_the_gateway_lacks_has_no_sum() {
-        let summary = summary([line(1, "", &[("unsettled", ""), ("other_programs", "")])]);
-        assert!(summary["total"]["unsettled"].is_null() && summary["recheck_from"].is_null());
     }
 
     #[test]

@@ -4,7 +4,7 @@
 //! first of that program.
 
 use prost::Name;
-use quorate_client::{AdminClient, AdminError, SaleRequest, Terminal};
+use quorate_client::{AdminClient, AdminError, SaleLine, SaleRequest, Terminal};
 use quorate_common::{
     context::CliContext,
     exit::Failure,
@@ -20,7 +20,7 @@ use quorate_proto::{
 use quorate_terminal::KnownProgram;
 use serde_json::{Value, json};
 
-/// The cluster's programs, the default first. Empty if the gateway is of a release that names none.
+/// The cluster's programs, the default first.
 #[derive(Debug, Default)]
 pub(crate) struct Programs(Vec<ProgramSummary>);
 
@@ -52,7 +52,10 @@ pub(crate) async fn program(
         return Ok(program);
     }
     let programs = Programs::read(terminal, context).await?.known();
-    programs.first().map(|it| it.id).ok_or_else(no_default)
+    programs
+        .first()
+        .map(|default| default.id)
+        .ok_or_else(no_default)
 }
 
 /// A program as the terminal's login describes it. `None`: it does not.
@@ -141,37 +144,36 @@ impl Programs {
             .map_or("", |it| &it.unit)
     }
 
-    /// The goods of a command about stock. A product may be of another program than the context's, but not than the flag's.
+    /// The product of a command about stock, with its program. A `product` may be of another program than the context's, but not
+    /// than the one that is `named`.
     pub(crate) fn stocked(
         &self,
-        flags: Goods,
+        named: Option<ProgramId>,
+        product: Option<ProductId>,
         configured: Option<ProgramId>,
-    ) -> Result<Goods, Failure> {
-        if self.0.is_empty() {
-            return Ok(flags);
-        }
-        let Some(product) = flags.product else {
-            let program = self.find(configured)?;
-            let known = KnownProgram::all_of(std::slice::from_ref(program));
-            return Ok(Goods {
-                program: known.first().map(|it| it.id),
-                product: known.first().map(|it| it.first_product),
-            });
+    ) -> Result<(Option<ProgramId>, ProductId), Failure> {
+        let Some(product) = product else {
+            let known = KnownProgram::all_of(std::slice::from_ref(self.find(configured)?)).pop();
+            return known
+                .map(|known| (Some(known.id), known.first_product))
+                .ok_or_else(no_default);
         };
         let has_it = |program| {
             self.find(program)
-                .map(|it| has_product(it, product.as_str()))
+                .map(|program| has_product(program, product.as_str()))
         };
-        if let Some(program) = flags.program
-            && !has_it(flags.program)?
+        if let Some(program) = named
+            && !has_it(named)?
         {
             return Err(Failure::usage(format!(
                 "program {program} has no product {product}"
             )));
         }
         let preferred = configured.filter(|_| has_it(configured).unwrap_or(false));
-        let program = preferred.or_else(|| self.of_product(product.as_str()));
-        Ok(Goods { program, ..flags })
+        Ok((
+            preferred.or_else(|| self.of_product(product.as_str())),
+            product,
+        ))
     }
 
     /// This program, or the default.
@@ -190,10 +192,8 @@ impl Programs {
     }
 }
 
-/// A program that lists no products has one, with the id of the program.
 pub(crate) fn has_product(program: &ProgramSummary, product: &str) -> bool {
-    let is_listed = program.products.iter().any(|it| it.id == product);
-    is_listed || (program.products.is_empty() && program.id == product)
+    program.products.iter().any(|listed| listed.id == product)
 }
 
 impl Goods {
@@ -226,12 +226,12 @@ impl Goods {
         Self { program, product }
     }
 
-    /// For a text that names the product of each quantity.
-    pub(crate) const fn without_product(self) -> Self {
-        Self {
-            product: None,
-            ..self
+    /// Gives these goods' product to a line that names none.
+    pub(crate) fn named(self, mut lines: Vec<SaleLine>) -> Vec<SaleLine> {
+        for line in &mut lines {
+            line.product = line.product.or(self.product);
         }
+        lines
     }
 
     /// As a request names it; empty if it is not known.
@@ -239,16 +239,20 @@ impl Goods {
         self.product.map(|id| id.to_string()).unwrap_or_default()
     }
 
-    /// Lines for the details of an answer.
-    pub(crate) fn facts(self) -> Vec<(&'static str, String)> {
-        let program = self.program.map(|id| ("program", id.to_string()));
+    /// The program as a detail of an answer, whose quantities name their products.
+    pub(crate) fn facts(self) -> show::Facts {
+        Vec::from_iter(self.program.map(|id| ("program", id.to_string())))
+    }
+
+    /// The program and the product, each with the name of its option and of its field in JSON.
+    pub(crate) fn ids(self) -> impl Iterator<Item = (&'static str, String)> {
         let product = self.product.map(|id| ("product", id.to_string()));
-        program.into_iter().chain(product).collect()
+        self.facts().into_iter().chain(product)
     }
 
     /// Adds `program` and `product` to a JSON object, as far as they are known.
     pub(crate) fn added_to(self, mut object: Value) -> Value {
-        for (name, id) in self.facts() {
+        for (name, id) in self.ids() {
             object[name] = json!(id);
         }
         object
@@ -274,14 +278,13 @@ mod tests {
                 .iter()
                 .map(|id| ProductSummary {
                     id: (*id).to_owned(),
-                    name: String::new(),
                     ..Default::default()
                 })
                 .collect(),
             ..ProgramSummary::default()
         };
         let programs = Programs(vec![
-            program("mask", &[]),
+            program("mask", &["mask"]),
             program("fuel", &["petrol", "diesel"]),
         ]);
         // The flags --program and --product, the context's program, and the result.
@@ -299,17 +302,9 @@ mod tests {
                 "there is no program gone; choose one with --program: mask, fuel",
             ),
         ] {
-            let flags = Goods {
-                program: program.parse().ok(),
-                product: product.parse().ok(),
-            };
-            let chosen = match programs.stocked(flags, flags.program.or(context.parse().ok())) {
-                Ok(goods) => goods
-                    .facts()
-                    .into_iter()
-                    .map(|(_, id)| id)
-                    .collect::<Vec<_>>()
-                    .join(" "),
+            let (named, product) = (program.parse().ok(), product.parse().ok());
+            let chosen = match programs.stocked(named, product, named.or(context.parse().ok())) {
+                Ok((program, product)) => format!("{} {product}", program.expect("a program")),
                 Err(failure) => failure.to_string(),
             };
             assert_eq!(chosen, expected);

@@ -1,19 +1,18 @@
 //! `quorate check`, `sell`, `void` and `history`: the sales of the context's terminal.
 
 use clap::Args;
-use quorate_client::{Order, ReadError, RecordedSale, SessionError};
+use quorate_client::{Order, ReadError, RecordedSale};
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
     quantity::with_largest_sale,
-    ui::{counter::Counter, show},
+    ui::show,
 };
-use serde_json::json;
 
 use crate::counter::{
     args::{ClerkArgs, NewRequest, PersonArgs, RecordedSaleArgs, SaleArgs},
     goods::{self, Goods},
-    sold::{goods_of, sold_online},
+    sold::{self, goods_of},
     terminal::{self, undo},
     ticket::TicketArg,
 };
@@ -69,27 +68,23 @@ pub(crate) async fn check(args: SaleArgs, context: &CliContext) -> Result<Exit, 
             "this answer may not count a slip of this customer that waits here; a sale counts it"
         );
     }
-    let (goods, zone) = (goods_of(&order.sale, &terminal), &context.time_zone);
-    context.output.print(&goods.with(&verdict), |painter| {
-        match summary.as_ref().filter(|it| it.takes_lines()) {
-            Some(program) => Counter {
-                program,
-                zone,
-                painter,
-            }
-            .check(&verdict, goods.without_product().facts()),
-            None => show::check(&verdict, order.sale.quantity, goods.facts(), zone, painter),
-        }
-    })?;
+    let (goods, summary) = (
+        goods_of(&order.sale, &terminal),
+        summary.unwrap_or_default(),
+    );
+    let asked = goods.named(order.all_lines());
+    let text = |_| {
+        context
+            .counter(&summary)
+            .check(&verdict, &asked, goods.facts())
+    };
+    context.output.print(&goods.with(&verdict), text)?;
     Ok(Exit::granted(verdict.is_granted()))
 }
 
 /// A check that no gateway answered, with what the stored rule says.
 fn unanswered(error: ReadError, order: &Order, context: &CliContext) -> Failure {
-    let is_outage = matches!(
-        error,
-        ReadError::Unavailable(_) | ReadError::Session(SessionError::Unavailable(_))
-    );
+    let is_outage = error.outage().is_some();
     let mut failure = Failure::from(error);
     if is_outage {
         let objections = terminal::review(order, context).objections;
@@ -122,16 +117,7 @@ pub(crate) async fn sell(args: SellArgs, context: &CliContext) -> Result<Exit, F
     {
         terminal::note_verdict(Some(request_id), &order, verdict, &terminal, context);
     }
-    sold_online(
-        &answer,
-        &order,
-        summary,
-        ticket,
-        json!({}),
-        &terminal,
-        context,
-    )
-    .await
+    sold::print(&answer, &order, None, ticket, &terminal, context).await
 }
 
 /// Undoes a sale of this site, on the day of that sale, or a slip that waits on this terminal.
@@ -165,18 +151,12 @@ pub(crate) async fn void(args: VoidArgs, context: &CliContext) -> Result<Exit, F
         terminal::note_void(&sale, request_id, &answer, &slips, &terminal, context);
     }
     let goods = Goods::of_program(program);
-    context.output.print(&goods.with(&answer), |painter| {
-        let zone = &context.time_zone;
-        match summary.as_ref().filter(|it| it.takes_lines()) {
-            Some(program) => Counter {
-                program,
-                zone,
-                painter,
-            }
-            .void(&answer, goods.facts()),
-            None => show::void(&answer, goods.facts(), zone, painter),
-        }
-    })?;
+    let text = |_| {
+        context
+            .counter(&summary.unwrap_or_default())
+            .void(&answer, goods.facts())
+    };
+    context.output.print(&goods.with(&answer), text)?;
     Ok(Exit::granted(answer.voided))
 }
 
@@ -192,8 +172,7 @@ pub(crate) async fn history(args: PersonArgs, context: &CliContext) -> Result<Ex
         tracing::warn!("there are too many sales for this list; `quorate admin history` shows all");
     }
     let goods = Goods::of_program(program);
-    context.output.print(&goods.with(&sales), |painter| {
+    context.output.show(&goods.with(&sales), |painter| {
         show::history(&sales, goods.facts(), &context.time_zone, painter)
-    })?;
-    Ok(Exit::Ok)
+    })
 }

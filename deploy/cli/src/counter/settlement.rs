@@ -5,7 +5,6 @@ use quorate_client::SaleLine;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
-    ui::counter::Counter,
 };
 use quorate_proto::{
     ids::{ProductId, ProgramId, RequestId},
@@ -78,14 +77,8 @@ pub(super) fn print(
     program: &ProgramSummary,
     context: &CliContext,
 ) -> Result<Exit, Failure> {
-    context.output.print(value, |painter| {
-        let (zone, about) = (&context.time_zone, vec![("program", program.id.clone())]);
-        Counter {
-            program,
-            zone,
-            painter,
-        }
-        .settlement(answer, about)
-    })?;
+    let about = vec![("program", program.id.clone())];
+    let text = |_| context.counter(program).settlement(answer, about);
+    context.output.print(value, text)?;
     Ok(Exit::granted(answer.settled))
 }

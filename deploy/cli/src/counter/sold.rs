@@ -4,54 +4,41 @@ use quorate_client::{Order, SaleRequest, Terminal};
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
-    ui::{counter::Counter, show},
 };
-use quorate_proto::v1::{ProgramSummary, RecordResponse};
-use quorate_terminal::KnownProgram;
-use serde_json::{Value, json};
+use quorate_proto::v1::RecordResponse;
+use quorate_terminal::{KnownProgram, SharedJournal};
+use serde_json::json;
 
 use crate::counter::{goods::Goods, ticket::Ticket};
 
-/// Uses up the ticket of a granted sale, and prints the answer. `more` has further fields for JSON. `known` is the program for an
-/// answer that the journal has repeated without a login.
-pub(super) async fn sold_online(
+/// Uses up the ticket of a granted sale, and prints the answer. `journal` is that of `quorate terminal sell`, which may have repeated
+/// the answer without a login.
+pub(super) async fn print(
     answer: &RecordResponse,
     order: &Order,
-    known: Option<ProgramSummary>,
+    journal: Option<&SharedJournal>,
     ticket: Option<Ticket>,
-    more: Value,
     terminal: &Terminal,
     context: &CliContext,
 ) -> Result<Exit, Failure> {
-    let (sale, zone) = (&order.sale, &context.time_zone);
-    let goods = goods_of(sale, terminal);
-    let with_lines = terminal
-        .known_program(sale.program)
-        .or(known)
-        .filter(|it| it.takes_lines());
-    let named = if with_lines.is_some() {
-        goods.without_product()
-    } else {
-        goods
-    };
-    let (mut value, mut details) = (goods.with(answer), named.facts());
-    for (name, field) in more.as_object().into_iter().flatten() {
-        value[name] = field.clone();
+    let (program, goods) = (order.sale.program, goods_of(&order.sale, terminal));
+    let stored = || journal?.lock().slips().summary(program).cloned();
+    let summary = terminal
+        .known_program(program)
+        .or_else(stored)
+        .unwrap_or_default();
+    let (mut value, mut details) = (goods.with(answer), goods.facts());
+    if journal.is_some() {
+        value["paper"] = json!(false);
     }
     if let Some(ticket) = ticket.filter(|_| answer.is_granted()) {
         let used = ticket.use_up(goods, terminal, context).await;
         value["ticket_used"] = json!(used.is_ok());
         details.push(("ticket", used.unwrap_or_else(|advice| advice)));
     }
-    context.output.print(&value, |painter| match &with_lines {
-        Some(program) => Counter {
-            program,
-            zone,
-            painter,
-        }
-        .sale(answer, order.or_less, details),
-        None => show::sale(answer, sale.quantity, details, zone, painter),
-    })?;
+    let (counter, asked) = (context.counter(&summary), goods.named(order.all_lines()));
+    let text = |_| counter.sale(answer, &asked, order.or_less, details);
+    context.output.print(&value, text)?;
     Ok(Exit::granted(answer.is_granted()))
 }
 

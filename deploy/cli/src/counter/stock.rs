@@ -1,38 +1,32 @@
 //! `quorate stock`: the stock of the context's own site.
 
 mod count;
-mod exact;
 mod on_paper;
 mod show;
 
 use clap::{Args, Subcommand, ValueEnum};
 use jiff::civil::Date;
-use quorate_client::{Rpc, StockClient, Terminal};
+use quorate_client::{StockClient, StockQuantity, Terminal};
 use quorate_common::{
     context::CliContext,
     exit::{EXIT_CODES_HELP, Exit, Failure},
-    ui::{counter::with_unit, json, time::parse_date},
+    ui::{json, output::with_unit, time::parse_date},
 };
 use quorate_proto::{
     ids::{ProductId, ProgramId, RequestId},
-    v1::{
-        AdjustStockRequest, AdjustmentReason, ChangeHeldRequest, ListSiteSalesRequest,
-        ReceiveStockRequest, ResumeSalesRequest, SetHeldRequest, SetNoticeRequest, SiteSale,
-        StatementLine, StockResponse, StopSalesRequest,
-    },
+    v1::{AdjustmentReason, ListSiteSalesRequest, SiteSale, StatementLine, StockResponse},
 };
 use serde_json::{Value, json};
 
 use crate::{
     counter::{
         args::NewRequest,
-        goods::{self, Goods, Programs},
+        goods::{self, Programs},
         terminal::peek_at_slips,
     },
     rows::{RowFormat, Rows},
     statement::StatementArgs,
 };
-use exact::Exact;
 use on_paper::OnPaper;
 
 #[derive(Debug, Subcommand)]
@@ -42,7 +36,7 @@ pub(crate) enum StockCommand {
     Receive {
         /// Units, up to 1,000,000, with decimals if the product has any
         #[arg(value_name = "N", allow_negative_numbers = true, value_parser = parse_quantity)]
-        units: Exact,
+        units: StockQuantity,
 
         #[command(flatten)]
         change: ChangeArgs,
@@ -55,7 +49,7 @@ pub(crate) enum StockCommand {
     Adjust {
         /// Units more or less, such as +2, -5 or -0.25
         #[arg(value_name = "±N", allow_negative_numbers = true, value_parser = parse_delta)]
-        delta: Exact,
+        delta: StockQuantity,
 
         /// Why
         #[arg(long, value_enum)]
@@ -78,7 +72,7 @@ pub(crate) enum StockCommand {
     Hold {
         /// Units, 0 to 1,000,000
         #[arg(value_name = "N", allow_negative_numbers = true, value_parser = parse_units)]
-        units: Exact,
+        units: StockQuantity,
 
         #[command(flatten)]
         change: ChangeArgs,
@@ -88,7 +82,7 @@ pub(crate) enum StockCommand {
     Release {
         /// Units, up to 1,000,000
         #[arg(value_name = "N", allow_negative_numbers = true, value_parser = parse_quantity)]
-        units: Exact,
+        units: StockQuantity,
 
         #[command(flatten)]
         change: ChangeArgs,
@@ -164,7 +158,8 @@ pub(crate) enum Reason {
 /// A change that is about to be made.
 struct Change {
     id: RequestId,
-    goods: Goods,
+    program: Option<ProgramId>,
+    product: ProductId,
     programs: Programs,
     terminal: Terminal,
 }
@@ -173,13 +168,12 @@ impl ChangeArgs {
     async fn read(self, context: &CliContext) -> Result<Change, Failure> {
         let terminal = context.terminal()?;
         let programs = Programs::read(&terminal, context).await?;
-        let flags = Goods {
-            program: self.program,
-            product: self.product,
-        };
+        let configured = goods::configured(self.program, context)?;
+        let (program, product) = programs.stocked(self.program, self.product, configured)?;
         Ok(Change {
             id: self.request.id(&context.env),
-            goods: programs.stocked(flags, goods::configured(self.program, context)?)?,
+            program,
+            product,
             programs,
             terminal,
         })
@@ -187,52 +181,32 @@ impl ChangeArgs {
 }
 
 impl Change {
-    /// The request id and the product, as a message names them.
-    fn fields(&self) -> (String, String) {
-        (self.id.to_string(), self.goods.product_text())
+    const fn parts(&self) -> (&Terminal, RequestId, ProductId) {
+        (&self.terminal, self.id, self.product)
     }
 
-    /// A text that ends with a quantity, and the product's unit.
+    /// A quantity with the product's unit.
     fn with_unit(&self, text: &str) -> String {
-        with_unit(text, self.programs.unit(&self.goods.product_text()))
+        with_unit(text, self.programs.unit(self.product.as_str()))
     }
 
-    /// Makes the change and prints the stock after it.
-    async fn make<Message: Clone + Send + Sync>(
+    /// Prints the stock after the change.
+    async fn show(
         &self,
-        message: Message,
-        method: impl for<'a> Rpc<'a, StockClient, Message, StockResponse>,
         headline: &str,
+        answer: &StockResponse,
         context: &CliContext,
     ) -> Result<Exit, Failure> {
-        let answer = self.send(message, method, context).await?;
         let slips = peek_at_slips(context);
         let on_paper = OnPaper::estimate(&slips, &self.programs, &self.terminal, context).await;
-        self.print(
-            headline,
-            &answer,
-            &self.to_json(&answer, &on_paper),
-            &on_paper,
-            context,
-        )
-    }
-
-    async fn send<Message: Clone + Send + Sync>(
-        &self,
-        message: Message,
-        method: impl for<'a> Rpc<'a, StockClient, Message, StockResponse>,
-        context: &CliContext,
-    ) -> Result<StockResponse, Failure> {
-        Ok(self
-            .terminal
-            .write(self.id, message, method, context.time_limit)
-            .await?)
+        let value = self.to_json(answer, &on_paper);
+        self.print(headline, answer, &value, &on_paper, context)
     }
 
     fn to_json(&self, answer: &StockResponse, on_paper: &OnPaper) -> Value {
         let mut value = json::value(answer);
         if let Some(stock) = &answer.stock {
-            value["stock"] = show::product_to_json(stock, self.goods.program, on_paper);
+            value["stock"] = show::product_to_json(stock, self.program, on_paper);
         }
         value
     }
@@ -245,52 +219,44 @@ impl Change {
         on_paper: &OnPaper,
         context: &CliContext,
     ) -> Result<Exit, Failure> {
-        context.output.print(value, |painter| {
+        context.output.show(value, |painter| {
             show::changed(
                 headline,
                 answer,
-                (self.goods.program, &self.programs),
+                (self.program, &self.programs),
                 on_paper,
                 &context.time_zone,
                 painter,
             )
-        })?;
-        Ok(Exit::Ok)
+        })
     }
 }
 
-fn parse_delta(text: &str) -> Result<Exact, &'static str> {
-    let delta = Exact::parse(text).filter(|it| it.fits::<i32>());
+fn parse_delta(text: &str) -> Result<StockQuantity, &'static str> {
+    let delta = StockQuantity::parse(text).filter(|it| it.fits::<i32>());
     delta.ok_or("a change is a whole number with its sign, such as +2 or -5, or has up to 3 decimals after a point")
 }
 
-fn parse_quantity(text: &str) -> Result<Exact, &'static str> {
+fn parse_quantity(text: &str) -> Result<StockQuantity, &'static str> {
     parse_units(text).map_err(
         |_| "a quantity is a whole number, 1 or more, or has up to 3 decimals after a point",
     )
 }
 
-fn parse_units(text: &str) -> Result<Exact, &'static str> {
-    let units = Exact::parse(text).filter(|it| it.fits::<u32>());
+fn parse_units(text: &str) -> Result<StockQuantity, &'static str> {
+    let units = StockQuantity::parse(text).filter(|it| it.fits::<u32>());
     units.ok_or("units are a whole number, 0 or more, or have up to 3 decimals after a point")
 }
 
 pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<Exit, Failure> {
+    let limit = context.time_limit;
     match command {
         StockCommand::Receive { units, change } => {
             let change = change.read(context).await?;
-            let (request_id, product) = change.fields();
-            let (quantity, decimal_quantity) = units.fields();
-            let message = ReceiveStockRequest {
-                request_id,
-                product,
-                quantity,
-                decimal_quantity,
-            };
+            let (terminal, id, product) = change.parts();
+            let answer = terminal.receive_stock(id, product, units, limit);
             let headline = change.with_unit(&format!("RECEIVED: {units}"));
-            change
-                .make(message, StockClient::receive_stock, &headline, context)
-                .await
+            change.show(&headline, &answer.await?, context).await
         }
         StockCommand::Count(args) => count::run(args, context).await,
         StockCommand::Adjust {
@@ -300,75 +266,38 @@ pub(crate) async fn run(command: StockCommand, context: &CliContext) -> Result<E
             change,
         } => {
             let change = change.read(context).await?;
-            let (request_id, product) = change.fields();
-            let reason = AdjustmentReason::from(reason).into();
+            let (terminal, id, product) = change.parts();
+            let answer = terminal.adjust_stock(id, product, delta, reason.into(), &note, limit);
             let headline = change.with_unit(&format!("ADJUSTED: {delta:+}"));
-            let (delta, decimal_delta) = delta.fields();
-            let message = AdjustStockRequest {
-                request_id,
-                product,
-                delta,
-                reason,
-                note,
-                decimal_delta,
-            };
-            change
-                .make(message, StockClient::adjust_stock, &headline, context)
-                .await
+            change.show(&headline, &answer.await?, context).await
         }
         StockCommand::Hold { units, change } => {
             let change = change.read(context).await?;
-            let (request_id, product) = change.fields();
-            let (held, decimal_held) = units.fields();
-            let message = SetHeldRequest {
-                request_id,
-                product,
-                held,
-                decimal_held,
-            };
+            let (terminal, id, product) = change.parts();
+            let answer = terminal.set_held(id, product, units, limit);
             let headline = change.with_unit(&format!("HELD: {units}"));
-            change
-                .make(message, StockClient::set_held, &headline, context)
-                .await
+            change.show(&headline, &answer.await?, context).await
         }
         StockCommand::Release { units, change } => {
             let change = change.read(context).await?;
-            let (request_id, product) = change.fields();
-            let (delta, decimal_delta) = (-units).fields();
-            let message = ChangeHeldRequest {
-                request_id,
-                product,
-                delta,
-                decimal_delta,
-            };
+            let (terminal, id, product) = change.parts();
+            let answer = terminal.change_held(id, product, -units, limit);
             let headline = change.with_unit(&format!("RELEASED: {units}"));
-            change
-                .make(message, StockClient::change_held, &headline, context)
-                .await
+            change.show(&headline, &answer.await?, context).await
         }
         StockCommand::Stop(change) => {
             let change = change.read(context).await?;
-            let (request_id, product) = change.fields();
-            let message = StopSalesRequest {
-                request_id,
-                product,
-            };
+            let answer = change.terminal.stop_sales(change.id, change.product, limit);
             let headline = "STOPPED: the public sees that the sale is stopped";
-            change
-                .make(message, StockClient::stop_sales, headline, context)
-                .await
+            change.show(headline, &answer.await?, context).await
         }
         StockCommand::Resume(change) => {
             let change = change.read(context).await?;
-            let (request_id, product) = change.fields();
-            let message = ResumeSalesRequest {
-                request_id,
-                product,
-            };
+            let answer = change
+                .terminal
+                .resume_sales(change.id, change.product, limit);
             let headline = "RESUMED: the public sees the stock again";
-            change
-                .make(message, StockClient::resume_sales, headline, context)
-                .await
+            change.show(headline, &answer.await?, context).await
         }
         StockCommand::Notice { text, request } => set_notice(&text, request, context).await,
         StockCommand::Show { program } => show_site(program, context).await,
@@ -397,10 +326,9 @@ async fn show_site(only: Option<ProgramId>, context: &CliContext) -> Result<Exit
     let mut value = json::value(&site);
     value["products"] = products.collect();
     value["waiting_slips"] = json!(slips.waiting());
-    context.output.print(&value, |painter| {
+    context.output.show(&value, |painter| {
         show::site(&site, &programs, &on_paper, &context.time_zone, painter)
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 async fn show_statement(args: &StatementArgs, context: &CliContext) -> Result<Exit, Failure> {
@@ -421,20 +349,9 @@ async fn set_notice(
     request: NewRequest,
     context: &CliContext,
 ) -> Result<Exit, Failure> {
-    let id = request.id(&context.env);
-    let message = SetNoticeRequest {
-        request_id: id.to_string(),
-        notice: notice.to_owned(),
-    };
-    let method = StockClient::set_notice;
-    let answer = context
-        .terminal()?
-        .write(id, message, method, context.time_limit)
-        .await?;
-    context
-        .output
-        .print_message(&answer, |painter| show::notice(&answer, notice, painter))?;
-    Ok(Exit::Ok)
+    let (terminal, id) = (context.terminal()?, request.id(&context.env));
+    let answer = terminal.set_notice(id, notice, context.time_limit).await?;
+    context.show(&answer, |painter| show::notice(&answer, notice, painter))
 }
 
 async fn sales(
@@ -445,10 +362,7 @@ async fn sales(
 ) -> Result<Exit, Failure> {
     // The day is that of this program.
     let program = goods::configured(only, context)?;
-    // A gateway of an earlier release does not name the program of a sale.
-    let is_shown = |sale: &&SiteSale| {
-        only.is_none_or(|id| sale.program.is_empty() || sale.program == id.as_str())
-    };
+    let is_shown = |sale: &&SiteSale| only.is_none_or(|id| sale.program == id.as_str());
     let request = ListSiteSalesRequest {
         date: date.map_or_else(String::new, |date| date.to_string()),
         program: program.map_or_else(String::new, |id| id.to_string()),
@@ -456,7 +370,7 @@ async fn sales(
     let method = StockClient::list_site_sales;
     let terminal = context.terminal()?;
     let mut pages = terminal.pages(request, method, context.time_limit).await?;
-    let mut out = Rows::to_stdout(context.output, format, &context.time_zone)?;
+    let mut out = Rows::to_stdout(format, context)?;
     while let Some(page) = pages.next().await? {
         for sale in page.sales.iter().filter(is_shown) {
             if !out.print(sale)? {
@@ -507,7 +421,7 @@ mod tests {
         ] {
             match parse(line) {
                 Ok(StockCommand::Adjust { delta: read, .. }) => {
-                    assert_eq!(read, Exact::whole(delta))
+                    assert_eq!(read, StockQuantity::from(delta))
                 }
                 other => panic!("{line}: {other:?}"),
             }

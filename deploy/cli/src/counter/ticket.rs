@@ -1,9 +1,9 @@
 //! Number tickets: a sale to the holder of one releases the units that were held for it.
 
 use clap::Args;
-use quorate_client::{Order, StockClient, Terminal};
-use quorate_common::{context::CliContext, quantity::Quantity};
-use quorate_proto::{ids::RequestId, quantity::Amount, v1::ChangeHeldRequest};
+use quorate_client::{Order, StockQuantity, Terminal};
+use quorate_common::context::CliContext;
+use quorate_proto::{ids::RequestId, quantity::Amount};
 
 use crate::counter::goods::Goods;
 
@@ -43,19 +43,10 @@ impl Ticket {
         terminal: &Terminal,
         context: &CliContext,
     ) -> Result<String, String> {
-        let (delta, decimal_delta) = match self.quantity.into() {
-            Quantity::Whole(units) => (0_i32.saturating_sub_unsigned(units), String::new()),
-            Quantity::Decimal(amount) => (0, format!("-{amount}")),
-        };
-        let request = ChangeHeldRequest {
-            request_id: self.request_id.to_string(),
-            product: goods.product_text(),
-            delta,
-            decimal_delta,
-        };
-        let method = StockClient::change_held;
+        let product = goods.product.ok_or_else(|| self.advice(goods))?;
+        let delta = -StockQuantity::from(self.quantity);
         match terminal
-            .write(self.request_id, request, method, context.time_limit)
+            .change_held(self.request_id, product, delta, context.time_limit)
             .await
         {
             Ok(changed) => {
@@ -71,7 +62,7 @@ impl Ticket {
 
     /// How to use it up later.
     pub(crate) fn advice(self, goods: Goods) -> String {
-        let flags = goods.facts().into_iter();
+        let flags = goods.ids();
         let flags: String = flags.map(|(flag, id)| format!(" --{flag} {id}")).collect();
         format!(
             "not used up yet: run `quorate stock release {}{flags} --request-id {}`",

@@ -32,6 +32,11 @@ pub(crate) struct NodeArgs {
     #[arg(long)]
     bootstrap: bool,
 
+    /// Open a disk from before release 1.2.0, or from an upgrade to it that was not finished. Stop every node and gateway first: the
+    /// cluster rises to the newest version, and no earlier release can run it again. Has no effect on other disks
+    #[arg(long, env = "QUORATE_MIGRATE")]
+    migrate: bool,
+
     /// The token of `quorate admin node add` or `replace`. At the first start, the configuration and the certificate are written from it
     #[arg(long, value_name = "TOKEN", conflicts_with = "bootstrap")]
     join: Option<PathBuf>,
@@ -57,6 +62,7 @@ pub(crate) async fn run(args: NodeArgs, output: Output, env: Env) -> Result<Exit
     }
     let file = config::load::<NodeFile>(&args.config)?;
     let mut config = file.to_config(args.bootstrap)?;
+    config.migrate = args.migrate;
     let service = Service {
         name: "quorate-node",
         cluster_id: config.cluster.cluster_id.clone(),

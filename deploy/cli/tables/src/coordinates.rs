@@ -8,6 +8,9 @@ pub(crate) const LATITUDE: Column = Column::required(&["latitude"], &["위도", 
 pub(crate) const LONGITUDE: Column =
     Column::required(&["longitude"], &["경도", "lng", "lon", "long"]);
 
+/// Begins the fault of a number that is too large for degrees.
+pub(crate) const BEYOND: &str = "is beyond";
+
 /// Reads the columns of the latitude and the longitude. `None`: both are empty.
 pub(crate) fn read(
     row: &mut Row<'_>,
@@ -21,16 +24,14 @@ pub(crate) fn read(
     }
     let (latitude, longitude) = (degrees(row, north)?, degrees(row, east)?);
     let Some(place) = Coordinates::new(latitude, longitude) else {
-        return Err(if Coordinates::new(longitude, latitude).is_some() {
-            row.fault(
-                north,
-                "is beyond 90 degrees: is it swapped with `longitude`?",
-            )
+        let (column, limit) = if Coordinates::new(longitude, latitude).is_some() {
+            (north, "90 degrees: is it swapped with `longitude`?")
         } else if latitude.abs() > 90.0 {
-            row.fault(north, "is beyond 90 degrees")
+            (north, "90 degrees")
         } else {
-            row.fault(east, "is beyond 180 degrees")
-        });
+            (east, "180 degrees")
+        };
+        return Err(row.fault(column, format!("{BEYOND} {limit}")));
     };
     if !is_origin(place) && latitude.fract() == 0.0 && longitude.fract() == 0.0 {
         row.note(

@@ -64,6 +64,11 @@ pub(crate) fn is_scientific(text: &str) -> bool {
         && text.replace(',', ".").parse::<f64>().is_ok()
 }
 
+/// Whether it is one or more ASCII digits. The parsers of the standard library also accept a sign.
+pub(crate) fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -10,7 +10,10 @@ use jiff::{
 };
 
 pub(crate) use self::written::{SHORT_YEAR, Written};
-use crate::table::{Calendar, plain};
+use crate::{
+    counts::is_digits,
+    table::{Calendar, plain},
+};
 
 const DATE: &str = "a date is written as 2020-03-11";
 /// The error for a date such as 30 February.
@@ -26,6 +29,10 @@ const HALVES: [(&str, bool); 25] = [
     ("पूर्वाह्न", false), ("अपराह्न", true), ("முற்பகல்", false), ("பிற்பகல்", true), ("පෙ.ව.", false), ("ප.ව.", true),
     ("pg", false), ("ptg", true),
 ];
+
+/// How the hour and what follows it are written. A space stands for any number of spaces, or none.
+#[rustfmt::skip]
+const CLOCKS: [&str; 8] = ["%H:%M", "%H:%M:%S%.f", "%H h %M", "%H h", "%H 시", "%H 시 %M", "%H 시 %M 분", "%H 시 %M 분 %S 초"];
 
 /// Words for "o'clock".
 const CLOCK_WORDS: [&str; 4] = ["uhr", "hrs", "h", "น."];
@@ -76,8 +83,17 @@ pub(crate) fn time(cell: &str) -> Result<Time, &'static str> {
         clock.map(|clock| (clock, Some(*afternoon)))
     });
     let (clock, afternoon) = marked.unwrap_or((text.as_str(), None));
-    let [hour, minute, second] = clock_parts(clock.trim()).ok_or(TIME)?;
-    let hour = match (afternoon, hour) {
+    let clock = clock.trim().replace('반', "30분");
+    let bare = CLOCK_WORDS.iter().find_map(|word| clock.strip_suffix(word));
+    let clock = bare
+        .filter(|bare| bare.contains(':'))
+        .unwrap_or(&clock)
+        .trim_end();
+    let time = CLOCKS
+        .iter()
+        .find_map(|format| Time::strptime(format, clock).ok())
+        .ok_or(TIME)?;
+    let hour = match (afternoon, time.hour()) {
         (None, hour) => hour,
         // Twelve is the first hour of each half.
         (Some(false), hour @ 0..=12) => hour % 12,
@@ -85,35 +101,8 @@ pub(crate) fn time(cell: &str) -> Result<Time, &'static str> {
         (Some(true), hour @ 13..=23) => hour,
         (Some(_), _) => return Err(TIME),
     };
-    Time::new(hour, minute, second, 0).map_err(|_| TIME)
-}
-
-/// Hour, minute and second. Parts of a second are dropped.
-fn clock_parts(clock: &str) -> Option<[i8; 3]> {
-    let with_colon = CLOCK_WORDS.iter().find_map(|word| clock.strip_suffix(word));
-    let clock = with_colon.filter(|it| it.contains(':')).unwrap_or(clock);
-    let parts = match clock.split_once(['시', 'h']) {
-        Some((hour, "")) => vec![hour],
-        Some((hour, rest)) if rest.trim() == "반" => vec![hour, "30"],
-        Some((hour, rest)) => match rest.split_once('분').unwrap_or((rest, "")) {
-            (minute, "") => vec![hour, minute],
-            (minute, second) => vec![hour, minute, second.strip_suffix('초')?],
-        },
-        None => match clock.split(':').collect::<Vec<_>>()[..] {
-            [hour, minute] => vec![hour, minute],
-            [hour, minute, second] => match second.split_once('.') {
-                Some((second, fraction)) if is_digits(fraction) => vec![hour, minute, second],
-                _ => vec![hour, minute, second],
-            },
-            _ => return None,
-        },
-    };
-    let mut numbers = [0; 3];
-    for (slot, part) in numbers.iter_mut().zip(parts) {
-        let part = Some(part.trim()).filter(|part| part.len() <= 2)?;
-        *slot = number(part)? as i8;
-    }
-    Some(numbers)
+    // Parts of a second are dropped.
+    Time::new(hour, time.minute(), time.second(), 0).map_err(|_| TIME)
 }
 
 /// A cell that has lost its format shows `0.4375` for 10:30. `0.30` could be half past midnight, and `0.438` is rounded.
@@ -124,15 +113,6 @@ fn part_of_a_day(text: &str) -> Option<Time> {
     let is_exact = (seconds - seconds.round()).abs() < 0.05;
     let time = Time::midnight().checked_add((seconds.round() as i64).seconds());
     time.ok().filter(|_| is_exact && !may_be_minutes)
-}
-
-/// Digits only: the standard library also accepts a sign.
-fn number(text: &str) -> Option<i16> {
-    text.parse().ok().filter(|_| is_digits(text))
-}
-
-fn is_digits(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }
 
 #[cfg(test)]

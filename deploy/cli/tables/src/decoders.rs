@@ -40,8 +40,8 @@ fn paper_list(bytes: &[u8]) {
         site,
         key: &key,
         program,
-        products: &[],
-        extended: None,
+        summary: &Default::default(),
+        card_keys: &[],
         product: None,
         unnamed_product: None,
         scheme: NationalId::KR_RRN,
@@ -69,11 +69,8 @@ fn landmarks(bytes: &[u8]) {
 }
 
 fn register(bytes: &[u8]) {
-    let context = register::RegisterContext {
-        program: &register::sample::program(&["A{2,3}9{4}", "9{12}"], true),
-        scheme: register::sample::SCHEME,
-        now_ms: NOW_MS,
-    };
+    let program = register::sample::program(&["A{2,3}9{4}", "9{12}"], true);
+    let context = register::sample::context(&program);
     drop(register::read(bytes, &context, |_| {
         ControlFlow::Continue(())
     }));

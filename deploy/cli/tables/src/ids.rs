@@ -8,12 +8,13 @@ mod korean;
 use std::borrow::Cow;
 
 use quorate_client::NationalId;
-use quorate_proto::{id_scheme::DefinedScheme, v1::ProgramSummary};
+use quorate_proto::id_scheme::DefinedScheme;
 use zeroize::Zeroizing;
 
 use crate::{
     DateOrder, counts,
     dates::Written,
+    paper_list::ListContext,
     register::RegisterContext,
     table::{Damage, Findings, Row, plain},
 };
@@ -34,10 +35,10 @@ pub(crate) struct Ids {
     valid: u64,
     /// Of the valid ones, those that look rounded.
     round: u64,
-    /// The [`spelling`]s of the IDs that look like dates.
-    date_spellings: u64,
-    /// Those of all other IDs.
-    other_spellings: u64,
+    /// Bit set of the [`separator`]s in IDs that look like dates.
+    date_separators: u64,
+    /// Bit set of the [`separator`]s in IDs that do not look like dates.
+    non_date_separators: u64,
 }
 
 impl Ids {
@@ -46,11 +47,11 @@ impl Ids {
         Self::new(context.scheme, defined.cloned(), context.now_ms)
     }
 
-    /// `program`: `None` if it is in the older form, which defines no schemes.
-    pub(crate) fn of_list(scheme: &str, program: Option<&ProgramSummary>, now_ms: i64) -> Self {
-        let mut definitions = program.iter().flat_map(|it| &it.id_scheme_definitions);
-        let defined = definitions.find(|it| it.name == scheme);
-        Self::new(scheme, defined.and_then(|it| it.try_into().ok()), now_ms)
+    pub(crate) fn of_list(context: &ListContext) -> Self {
+        let mut definitions = context.summary.id_scheme_definitions.iter();
+        let defined = definitions.find(|definition| definition.name == context.scheme);
+        let defined = defined.and_then(|definition| definition.try_into().ok());
+        Self::new(context.scheme, defined, context.now_ms)
     }
 
     fn new(scheme: &str, defined: Option<DefinedScheme>, now_ms: i64) -> Self {
@@ -60,8 +61,8 @@ impl Ids {
             now_ms,
             valid: 0,
             round: 0,
-            date_spellings: 0,
-            other_spellings: 0,
+            date_separators: 0,
+            non_date_separators: 0,
         }
     }
 
@@ -88,10 +89,10 @@ impl Ids {
         self.round += u64::from(defined::is_round(number));
         let cell = row.text(column);
         if looks_like_date(cell) {
-            self.date_spellings |= spelling(cell);
+            self.date_separators |= separator(cell);
             row.note(column, LIKE_A_DATE);
         } else {
-            self.other_spellings |= spelling(cell);
+            self.non_date_separators |= separator(cell);
         }
     }
 
@@ -109,7 +110,7 @@ impl Ids {
             });
         }
         // Among IDs such as `4587-22-13`, some look like dates by chance. A spreadsheet writes those again, in its own way.
-        if self.other_spellings != 0 && self.date_spellings & !self.other_spellings != 0 {
+        if self.non_date_separators != 0 && self.date_separators & !self.non_date_separators != 0 {
             findings.suspect(Damage::DateIds, || {
                 "some IDs are written as dates, unlike the others: export the column again, as text".to_owned()
             });
@@ -127,7 +128,7 @@ fn looks_like_date(cell: &str) -> bool {
 }
 
 /// One bit that stands for the place and the kind of the first dash or slash in a cell.
-fn spelling(cell: &str) -> u64 {
+fn separator(cell: &str) -> u64 {
     match cell.match_indices(['/', '-']).next() {
         Some((at, mark)) => 1 << (2 * at.min(31) + usize::from(mark == "/")),
         None => 1,

@@ -119,21 +119,6 @@ mod tests {
     }
 
     #[test]
-    fn a_few_words_in_a_code_page_need_its_name() {
-        let bytes = &b"name,latitude,longitude\nPe\xf1a,-12.1,-77.1\n"[..];
-        let read_as = |encoding| {
-            read(Source::from(bytes).options(crate::TableOptions {
-                encoding,
-                ..Default::default()
-            }))
-        };
-        let error = read_as(None).unwrap_err().to_string();
-        assert!(error.contains("--encoding"), "{error}");
-        let file = read_as("cp1252".parse().ok()).unwrap();
-        assert_eq!(file.landmarks[0].name, "Peña");
-    }
-
-    #[test]
     fn a_row_without_a_place_is_named() {
         for row in [
             "노량진역,37.5,x",

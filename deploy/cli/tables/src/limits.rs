@@ -34,11 +34,12 @@ pub(crate) const UNPACKED_BYTES_MAX: u64 = 512 << 20;
 /// Largest `.xls` file, bytes: about two million holders, on thirty full sheets. It is read into memory.
 pub(crate) const XLS_BYTES_MAX: u64 = 256 << 20;
 
-/// Cells of one sheet of an `.xls` file, 24 bytes each: all its 65,536 rows, with 64 columns.
-pub(crate) const XLS_SHEET_CELLS_MAX: usize = 4 << 20;
+/// Cells of all sheets of an `.xls` file, 32 bytes each: thirty full sheets with eight columns.
+pub(crate) const XLS_CELLS_MAX: usize = 16 << 20;
 
-/// Sheets of an `.xls` file: as many as the format can number.
-pub(crate) const XLS_SHEETS_MAX: usize = 1 << 16;
+/// Characters in all cells of an `.xls` file: as many as the largest file holds without repeating any. The file has a repeated text or
+/// formula once, but the library copies it into each cell.
+pub(crate) const XLS_CHARACTERS_MAX: u64 = XLS_BYTES_MAX;
 
 /// Largest list of a workbook's styles, bytes. Excel allows 65,490 styles, and each takes more memory than text.
 pub(crate) const STYLES_BYTES_MAX: u64 = 16 << 20;
@@ -71,8 +72,11 @@ pub(crate) const ROW_BYTES_MAX: usize = 64 << 10;
 /// Cells of one row: the most that Excel has.
 pub(crate) const ROW_CELLS_MAX: usize = 16_384;
 
-/// Line breaks in the cells of one row of text: a remark has a few. An open quotation mark is followed no further.
+/// Line breaks in the cells of one row of text: a remark has a few. More point to an open quotation mark.
 pub(crate) const ROW_LINE_BREAKS_MAX: usize = 10;
+
+/// Pieces of a text, 64 KiB each, from which its encoding is guessed: thousands of lines. Those in ASCII do not count.
+pub(crate) const GUESSED_CHUNKS_MAX: usize = 4;
 
 /// Rows with content among which the header is looked for: a form has a few rows of titles.
 pub(crate) const HEADER_ROWS_MAX: usize = 30;

@@ -9,7 +9,7 @@ mod order_cells;
 mod products;
 mod request_ids;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 mod typos;
 mod visits;
 
@@ -18,7 +18,7 @@ use quorate_client::{NationalId, PaperListKey, PaperSale, SaleLine};
 use quorate_proto::{
     ids::{GroundId, ProductId, ProgramId, RequestId, SiteCode},
     quantity::Amount,
-    v1::{Names, ProductSummary},
+    v1::ProgramSummary,
 };
 use zeroize::Zeroizing;
 
@@ -27,11 +27,11 @@ use crate::{
     ids::Ids,
     limits::{LIST_BYTES_MAX, MISFITS_LISTED_MAX, PAPER_LINES_MAX},
     named,
-    table::{self, Column, Damage, Fault, Findings, Holds, Layout, Row, Source, TableError, plain},
+    table::{self, Column, Damage, Fault, Findings, Layout, Row, Source, TableError},
 };
 
 pub use baskets::{Basket, Baskets};
-pub use order_cells::Extended;
+
 pub use typos::Typos;
 
 /// With the columns of programs that take lines.
@@ -71,8 +71,7 @@ const LAYOUT: Layout = Layout {
         Column::required(
             &["quantity", "수량"],
             &["판매수량", "구매수량", "개수", "매수", "qty"],
-        )
-        .holding(Holds::Quantity),
+        ),
         Column::optional(
             &["proxy_reason", "대리사유"],
             &["대리구매사유", "proxy_ground"],
@@ -130,10 +129,10 @@ pub struct ListContext<'a> {
     pub key: &'a PaperListKey,
     /// The ration program.
     pub program: ProgramId,
-    /// Its products, as a login lists them.
-    pub products: &'a [ProductSummary],
-    /// Set if the program takes lines.
-    pub extended: Option<Extended<'a>>,
+    /// The program as a login describes it.
+    pub summary: &'a ProgramSummary,
+    /// The keys that check cards.
+    pub card_keys: &'a [[u8; 32]],
     /// The product that the user has named for the whole list.
     pub product: Option<ProductId>,
     /// The product that the user has named for the lines that name none.
@@ -186,22 +185,15 @@ impl ListContext<'_> {
 
     /// Whether a sale may have several products.
     const fn has_baskets(&self) -> bool {
-        self.extended.is_some() && self.products.len() > 1
-    }
-
-    /// The program's own names. One in the older form has none.
-    fn languages(&self) -> &[Names] {
-        self.extended.map_or(&[], |it| &it.program.languages)
-    }
-
-    /// The ground of a proxy or an exception with this name.
-    fn ground_named(&self, cell: &str) -> Option<GroundId> {
-        let names = self.languages().iter().flat_map(|it| &it.grounds);
-        named::id(cell, names)?.parse().ok()
+        self.summary.takes_lines() && self.summary.products.len() > 1
     }
 
     fn first_product(&self) -> ProductId {
-        let first = self.products.first().and_then(|it| it.id.parse().ok());
+        let first = self
+            .summary
+            .products
+            .first()
+            .and_then(|it| it.id.parse().ok());
         first.unwrap_or_else(|| self.program.into())
     }
 }
@@ -214,25 +206,19 @@ pub fn read<'a>(
     source: impl Into<Source<'a>>,
     context: &ListContext,
 ) -> Result<PaperList, TableError> {
-    let has_choice = context.products.len() > 1 || context.extended.is_some();
-    let layout = if context.extended.is_some() {
+    let layout = if context.summary.takes_lines() {
         &LAYOUT
-    } else if has_choice {
+    } else if context.summary.products.len() > 1 {
         &LAYOUT_OF_PRODUCTS
     } else {
         &LAYOUT_OF_ONE_PRODUCT
     };
     let mut entries = Vec::new();
     let mut rows = visits::Rows::default();
-    let program = context.extended.map(|it| it.program);
-    let mut ids = Ids::of_list(context.scheme, program, context.now_ms);
+    let mut ids = Ids::of_list(context);
     let source = source.into().within(crate::settings::of_list(context));
     let mut findings = table::read(source, layout, |row| {
-        let product = if has_choice {
-            products::name_in(row, context)
-        } else {
-            ""
-        };
+        let product = products::name_in(row, context);
         rows.look_at(row, context);
         products::check_sheet(row, product, context)?;
         let entry = entry(row, product, &ids, context)?;
@@ -258,9 +244,7 @@ fn suspect_check_digits(entries: &[Entry], context: &ListContext, findings: &mut
     };
     let lines: Vec<_> = entries.iter().filter(misfits).map(|it| it.line).collect();
     let listed = lines.iter().take(MISFITS_LISTED_MAX);
-    let mut listed: Vec<_> = listed.map(|it| findings.sheets.line(*it)).collect();
-    let more = lines.len() - listed.len();
-    listed.extend((more > 0).then(|| format!("and {more} more")));
+    let listed = table::first_and_more(listed.map(|line| findings.sheets.line(*line)), lines.len());
     if !listed.is_empty() {
         findings.suspect(Damage::CheckDigits, || {
             format!(
@@ -275,11 +259,11 @@ fn suspect_check_digits(entries: &[Entry], context: &ListContext, findings: &mut
 struct Entry {
     line: u64,
     sold_at_ms: i64,
-    /// As it was typed; normalised if the program takes lines.
+    /// As it is sent.
     number: Zeroizing<String>,
+    /// The same in the case in which it was typed.
+    typed: Zeroizing<String>,
     citizen: NationalId,
-    /// Rounded up.
-    quantity: u32,
     exact: Amount,
     exception: Option<GroundId>,
     product: ProductId,
@@ -293,40 +277,26 @@ struct Entry {
 fn entry(row: &Row<'_>, product: &str, ids: &Ids, context: &ListContext) -> Result<Entry, Fault> {
     let sold_at_ms = sold_at_ms(row, context)?;
     let names_product = !product.is_empty();
-    let product = products::of_line(product, context).map_err(|fault| row.fault(PRODUCT, fault));
-    let (citizen, number, exact, exception, product) = if let Some(extended) = context.extended {
-        let citizen = extended
-            .citizen(row.text(ID), ids, context)
-            .map_err(|fault| row.fault(ID, fault))?;
-        let product = product?;
-        let exact = extended
-            .quantity(row.text(QUANTITY), product)
-            .map_err(|fault| row.fault(QUANTITY, fault))?;
-        extended
-            .check_unit(row.text(UNIT), product)
-            .map_err(|fault| row.fault(UNIT, fault))?;
-        let exception = extended
-            .exception(row.text(EXCEPTION), context)
-            .map_err(|fault| row.fault(EXCEPTION, fault))?;
-        let number = Zeroizing::new(citizen.to_message().number);
-        (citizen, number, exact, exception, Ok(product))
-    } else {
-        let number = ids.read(row.text(ID)).map_err(|why| row.fault(ID, why))?;
-        let citizen = NationalId::new(context.scheme, number.as_str());
-        let quantity = counts::quantity(row.text(QUANTITY))
-            .ok_or_else(|| row.fault(QUANTITY, "a quantity is a whole number, 1 or more"))?;
-        (citizen, number, Amount::whole(quantity), None, product)
-    };
-    let typed_ground = GroundId::parse(&plain(row.text(PROXY)).to_lowercase()).ok();
-    let proxy_ground = proxy_ground(row, typed_ground, context)?;
-    let product = product?;
+    let at = |column| move |why: String| row.fault(column, why);
+    let citizen = context.citizen(row.text(ID), ids).map_err(at(ID))?;
+    let product = products::of_line(product, context).map_err(at(PRODUCT))?;
+    let exact = context
+        .quantity(row.text(QUANTITY), product)
+        .map_err(at(QUANTITY))?;
+    context
+        .check_unit(row.text(UNIT), product)
+        .map_err(at(UNIT))?;
+    let exception = context
+        .exception(row.text(EXCEPTION))
+        .map_err(at(EXCEPTION))?;
+    let proxy_ground = context.proxy_ground(row.text(PROXY)).map_err(at(PROXY))?;
     let formerly = (
         if names_product && has_released_name(row, PRODUCT) {
             product
         } else {
             context.default_product()
         },
-        typed_ground
+        order_cells::typed_ground(row.text(PROXY))
             .or(proxy_ground)
             .filter(|_| has_released_name(row, PROXY)),
     );
@@ -337,9 +307,9 @@ fn entry(row: &Row<'_>, product: &str, ids: &Ids, context: &ListContext) -> Resu
     Ok(Entry {
         line: row.line,
         sold_at_ms,
-        number,
+        number: Zeroizing::new(citizen.to_message().number),
+        typed: Zeroizing::new(counts::unformatted(row.text(ID))),
         citizen,
-        quantity: exact.whole_up(),
         exact,
         exception,
         product,
@@ -347,26 +317,6 @@ fn entry(row: &Row<'_>, product: &str, ids: &Ids, context: &ListContext) -> Resu
         proxy_ground,
         ground_was_read: row.title(PROXY).is_some_and(is_exact),
     })
-}
-
-/// `typed`: the cell as an id. One that the program lacks is passed on: the sale was made, and the ledger judges it.
-fn proxy_ground(
-    row: &Row<'_>,
-    typed: Option<GroundId>,
-    context: &ListContext,
-) -> Result<Option<GroundId>, Fault> {
-    if plain(row.text(PROXY)).is_empty() {
-        return Ok(None);
-    }
-    let grounds = context
-        .extended
-        .map_or(&[][..], |it| &it.program.proxy_grounds);
-    let known = typed.filter(|typed| grounds.iter().any(|it| it == typed.as_str()));
-    let ground = known
-        .or_else(|| context.ground_named(row.text(PROXY)))
-        .or(typed);
-    let fault = || row.fault(PROXY, "a ground is named as in the rule, such as `family`");
-    ground.map(Some).ok_or_else(fault)
 }
 
 /// Whether the header gives a column one of the names in [`LAYOUT`], which 0.3.0 knows.

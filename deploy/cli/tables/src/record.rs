@@ -13,7 +13,7 @@ use crate::{
     level::Level,
     limits::FILE_BYTES_MAX,
     sites,
-    table::{self, Column, Fault, Layout, Row, Source, TableError},
+    table::{self, Column, Fault, Layout, Row, Source, TableError, first_and_more},
 };
 
 /// Invalid lines that an error lists.
@@ -36,16 +36,8 @@ const LAYOUT: Layout = Layout {
     rows_max: usize::MAX,
 };
 const SITE: usize = 0;
+/// The columns of [`Level::ALL`] follow it.
 const DATE: usize = 1;
-
-/// The level of each column after the date.
-const LEVELS: [Level; 5] = [
-    Level::Plenty,
-    Level::Several,
-    Level::Few,
-    Level::Empty,
-    Level::Break,
-];
 
 /// A record that was read.
 #[derive(Debug)]
@@ -135,10 +127,11 @@ pub fn read<'a>(source: impl Into<Source<'a>>, only: Option<Only>) -> Result<Rec
         Ok(())
     })?;
     if findings.bad_count > 0 {
-        let named = findings.bad_lines.iter().take(FAULTS_NAMED);
-        let mut faults: Vec<_> = named.map(|it| findings.sheets.describe(it)).collect();
-        let more = findings.bad_count - faults.len();
-        faults.extend((more > 0).then(|| format!("and {more} more")));
+        let faults = findings
+            .bad_lines
+            .iter()
+            .map(|bad| findings.sheets.describe(bad));
+        let faults = first_and_more(faults.take(FAULTS_NAMED), findings.bad_count);
         return Err(RecordError::Faults(faults.join("; ")));
     }
     if transitions.is_empty() {
@@ -162,7 +155,7 @@ fn transitions_of(row: &mut Row<'_>) -> Result<Vec<Transition>, Fault> {
     let site = sites::code(row, SITE)?;
     let date = dates::date(row.text(DATE)).map_err(|fault| row.fault(DATE, fault))?;
     let mut found: Vec<Transition> = Vec::new();
-    for (column, level) in (DATE + 1..).zip(LEVELS) {
+    for (column, level) in (DATE + 1..).zip(Level::ALL) {
         if row.text(column).is_empty() {
             continue;
         }

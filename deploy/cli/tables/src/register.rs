@@ -3,7 +3,6 @@
 //! Invariants: rows are passed on as they are read, so memory does not grow with the file; an invalid row is reported by line and
 //! column and does not affect the others; no message repeats a cell, since a misplaced one could hold an ID.
 
-mod legacy_permits;
 mod only_ids;
 mod permits;
 mod repeats;
@@ -15,25 +14,20 @@ use std::{cell::Cell, collections::BTreeMap, ops::ControlFlow};
 
 use quorate_client::NationalId;
 use quorate_proto::{
-    admin::{FileRow, HolderRow, RowAdditions, RowValues},
+    admin::{FileRow, RowAdditions, RowValues},
     ids::{ClassId, SiteCode},
     limits::MEMBERS_MAX,
     program::{Allowance, Limit, Program},
-    register::statement::Statement,
+    register::update::RowUpdate,
 };
 
-pub use self::{
-    only_ids::read_ids,
-    repeats::{Repeats, Room},
-};
+pub use self::{only_ids::read_ids, repeats::Repeats};
 use crate::{
     counts, dates,
     ids::Ids,
     limits::REGISTER_BYTES_MAX,
     named::folded,
-    table::{
-        self, Column, Damage, Fault, Findings, Holds, Layout, Row, Source, TableError, TableOptions,
-    },
+    table::{self, Column, Damage, Fault, Findings, Layout, Row, Source, TableError, TableOptions},
 };
 
 /// By whether `class` is required, and then by whether `members` is.
@@ -79,7 +73,7 @@ pub struct RegisterContext<'a> {
 pub fn read<'a>(
     source: impl Into<Source<'a>>,
     context: &RegisterContext,
-    mut take: impl FnMut(HolderRow) -> ControlFlow<()>,
+    mut take: impl FnMut(FileRow) -> ControlFlow<()>,
 ) -> Result<Findings, TableError> {
     let program = context.program;
     let (mut ids, classes) = (Ids::of_register(context), Classes::of(program));
@@ -87,14 +81,14 @@ pub fn read<'a>(
     let (mut last, is_wanted) = (None, Cell::new(true));
     let read_row = |row: &mut Row<'_>| {
         let number = ids.read(row.text(ID)).map_err(|why| row.fault(ID, why))?;
-        let read = FileRow {
+        let mut read = FileRow {
             line: row.line,
             citizen: Some(NationalId::new(context.scheme, number.as_str()).to_message()),
             values: Some(values(row, &classes, program)?),
+            additions: None,
         };
         ids.count(row, ID, &number);
         check_last_day(row, read.values.as_ref().and_then(|it| it.until.as_deref()));
-        let mut read = HolderRow::from(read);
         read.additions = additions(row)?;
         if let Some((before, _)) = last.replace((read, row.is_short())) {
             is_wanted.set(take(before).is_continue());
@@ -173,9 +167,7 @@ const fn columns(needs_class: bool, needs_members: bool) -> [Column; 8] {
             ],
         ),
         Column::optional(&["class"], &["category"]).required_if(needs_class),
-        Column::optional(&["members"], &["household_size"])
-            .holding(Holds::Number)
-            .required_if(needs_members),
+        Column::optional(&["members"], &["household_size"]).required_if(needs_members),
         Column::optional(&["until"], &["valid_until", "last_day"]),
         Column::optional(&["then"], &["next_class"]),
         Column::optional(&["first_day"], &["valid_from"]),
@@ -225,7 +217,7 @@ fn values(row: &Row<'_>, classes: &Classes, program: &Program) -> Result<RowValu
             .has(FEED_REFERENCE)
             .then(|| row.text(FEED_REFERENCE).to_owned()),
     };
-    let read = Statement::read(&message, program).map(|it| it.values);
+    let read = RowUpdate::read(&message, program).map(|it| it.values);
     let read = read.map_err(|error| {
         let column = match &*error.field {
             "members" => MEMBERS,

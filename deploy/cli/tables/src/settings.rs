@@ -25,26 +25,21 @@ pub(crate) fn of_register(context: &RegisterContext) -> Setting {
 }
 
 pub(crate) fn of_list(context: &ListContext) -> Setting {
-    let program = context.extended.map(|it| it.program);
-    let languages = program.map_or(&[][..], |it| &it.languages);
+    let program = context.summary;
+    let languages = &program.languages;
     let tags = languages.iter().map(|it| &*it.language);
     let mut setting = Setting::new(context.zone, tags).at(context.zone, context.now_ms);
-    let ids = Ids::of_list(context.scheme, program, context.now_ms);
+    let ids = Ids::of_list(context);
     setting.is_id = Some(Arc::new(move |cell| ids.read(cell).is_ok()));
     let default = context.default_product();
     setting.has_named_product = context.product.is_some();
-    for product in context.products {
+    for product in &program.products {
         let names = languages
             .iter()
             .filter_map(|it| it.products.get(&product.id));
         for name in [&product.id, &product.name].into_iter().chain(names) {
             setting.add_choice("product", &product.id, name, product.id == default.as_str());
         }
-    }
-    let Some(program) = program else {
-        return setting;
-    };
-    for product in &program.products {
         setting.has_three_decimals |= product.decimals == 3;
         let names = languages
             .iter()

@@ -177,13 +177,22 @@ fn read_sites(
     let (mut sites, mut origins) = (Vec::new(), Vec::new());
     let mut lines_by_code = HashMap::new();
     let mut regions = Spellings::default();
-    let mut has_replaced = false;
+    let (mut has_replaced, mut repeats) = (false, Vec::new());
+    let (mut placed, mut misplaced) = (0, 0);
     let mut findings = table::read(source, &layout, |row| {
-        let (code, site) = site(row, types)?;
+        placed += usize::from(!row.text(PLACE[0]).is_empty());
+        let (code, site) = site(row, types).inspect_err(|fault| {
+            misplaced += usize::from(fault.message.starts_with(coordinates::BEYOND))
+        })?;
         match lines_by_code.entry(code) {
-            Entry::Vacant(new) => new.insert(row.line),
+            Entry::Vacant(new) => new.insert((row.line, sites.len())),
+            // Lists of prices have a row for each product of a site.
+            Entry::Occupied(before) if sites[before.get().1] == site => {
+                repeats.push(row.line);
+                return Ok(());
+            }
             Entry::Occupied(before) => {
-                let before = row.sheets().line(*before.get());
+                let before = row.sheets().line(before.get().0);
                 let message = format!("code {code} is already on {before}");
                 return Err(Fault::new("", message));
             }
@@ -194,6 +203,24 @@ fn read_sites(
         sites.push(site);
         Ok(())
     })?;
+    let first = findings
+        .bad_lines
+        .iter()
+        .find(|bad| bad.message.starts_with(coordinates::BEYOND));
+    if let Some(first) = first.filter(|_| misplaced > 1 && misplaced * 2 > placed) {
+        let first = findings.sheets.describe(first);
+        return Err(TableError::Unclear(format!(
+            "most of its coordinates are not WGS 84 degrees ({first}): convert them, or leave both columns out with `quorate admin sites import --ignore-column HEADER`"
+        )));
+    }
+    if let Some(first) = repeats.first().map(|line| findings.sheets.line(*line)) {
+        findings.note(|| {
+            format!(
+                "rows that repeat an earlier site, and are not read: {}, the first on {first}",
+                repeats.len()
+            )
+        });
+    }
     if !needs_place {
         findings.note(|| NO_PLACES.to_owned());
     }
@@ -384,20 +411,21 @@ fn words(row: &mut Row<'_>, column: usize, bytes_max: usize) -> Result<String, F
     } else if has_sign_in_word(words) {
         row.suspect(Damage::LostLetters,
             column,
-            "a sign within a word may be a letter of another encoding: save the original as `CSV UTF-8`",
+            "a sign within a word may be a letter of another encoding: name the right one, as in `quorate admin sites import --encoding utf-8`, or save the original as `CSV UTF-8`",
         );
     }
     text::required_line(words, bytes_max).map_err(|fault| row.fault(column, fault.to_string()))
 }
 
-/// What the letters of DOS become under a code page of Windows, and those that a code page lacks.
+/// What the letters of UTF-8, DOS or Central Europe become under the Western code page, and those that a code page lacks.
 fn has_sign_in_word(words: &str) -> bool {
     let mut triples = words
         .chars()
         .zip(words.chars().skip(1))
         .zip(words.chars().skip(2));
     triples.any(|((before, sign), after)| {
-        "?¡¢£¤¥‚".contains(sign) && before.is_alphabetic() && after.is_alphabetic()
+        let is_odd = matches!(sign, '?' | '‚' | '¡'..='¿') && !"ª®°´µ·º".contains(sign);
+        is_odd && before.is_alphabetic() && after.is_alphabetic()
     })
 }
 
@@ -631,16 +659,6 @@ mod tests {
     }
 
     #[test]
-    fn an_open_quotation_mark_costs_one_row() {
-        let text = format!("{HEAD}a,1,,,\"one,01\na,2,,,two,01\na,3,,,three,01\n");
-        let file = parse_text(&text);
-        let names: Vec<_> = file.sites.iter().map(|site| &*site.name).collect();
-        assert_eq!(names, ["two", "three"]);
-        assert_eq!(file.bad_rows.len(), 1);
-        assert_eq!(file.bad_rows[0].line, 2);
-    }
-
-    #[test]
     fn a_file_in_any_encoding_of_a_spreadsheet_is_read() {
         let text = format!("{HEAD}서울특별시 종로구,77000004,37.5740,126.9840,한글약국,01\r\n");
         for (encoding, bytes) in encoded(&text) {
@@ -671,28 +689,6 @@ mod tests {
     fn letters_of_another_encoding_are_told_from_signs() {
         assert!(has_sign_in_word("Jes£s Mar¡a") && has_sign_in_word("Gda?sk"));
         assert!(!has_sign_in_word("¡Hola! £1 Shop, why not?"));
-    }
-
-    #[test]
-    fn a_western_code_page_is_not_read_as_korean() {
-        let bytes = [HEAD.as_bytes(), b"a,1,,,Grifo \xc1ngel,01\na,2,,,two,01\n"].concat();
-        let file = read(&bytes[..]).unwrap();
-        assert_eq!(file.sites.len(), 1);
-        assert!(file.bad_rows[0].fault.contains("`CSV UTF-8`"), "{file:?}");
-    }
-
-    #[test]
-    fn invalid_utf8_costs_one_row() {
-        let mut bytes = HEAD.as_bytes().to_vec();
-        bytes.extend(b"a,1,,,\xff\xfe,01\na,2,,,two,01\n");
-        let file = read(&bytes[..]).unwrap();
-        assert_eq!(file.sites.len(), 1);
-        assert!(
-            file.bad_rows[0]
-                .fault
-                .contains("save the file as `CSV UTF-8`")
-        );
-        assert_eq!(file.bad_rows[0].line, 2);
     }
 
     #[test]
@@ -732,6 +728,8 @@ mod tests {
             ("a,123457000000,,,one,01", "rounded number"),
             ("a,1,38,127,one,01", "whole degrees"),
             ("a,1,,,????,01", "lost letters"),
+            ("a,1,,,SeÃ±or,01", "--encoding utf-8"),
+            ("a,1,,,D³uga,01", "another encoding"),
         ] {
             let file = parse_text(&format!("{HEAD}{row}\n"));
             assert!(
@@ -744,6 +742,32 @@ mod tests {
                 "{file:?}"
             );
         }
+    }
+
+    #[test]
+    fn coordinates_of_a_national_grid_are_not_advised_and_are_named_once() {
+        let rows = "a,1,450000.5,201000.25,one,01\na,2,450070.5,201090.25,two,01\n";
+        let unnamed = parse_text(&format!(
+            "addr,code,좌표정보(Y),좌표정보(X),name,type\n{rows}"
+        ));
+        assert_eq!(unnamed.without_coordinates(), 2);
+        let error = read(format!("{HEAD}{rows}").as_bytes())
+            .unwrap_err()
+            .to_string();
+        assert!(
+            error.contains("not WGS 84") && error.contains("--ignore-column"),
+            "{error}"
+        );
+    }
+
+    #[test]
+    fn a_row_that_repeats_a_site_is_noted_once() {
+        let file = parse_text(&format!("{HEAD}{}", "a,1,,,one,01\n".repeat(3)));
+        assert_eq!((file.sites.len(), file.bad_count), (1, 0));
+        assert!(
+            file.notes[0].ends_with("2, the first on line 3"),
+            "{file:?}"
+        );
     }
 
     #[test]

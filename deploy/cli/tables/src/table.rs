@@ -4,14 +4,11 @@
 //! Invariants: every cell is passed on, or its row or column is named in the [`Findings`];
 //! memory does not grow with the number of bad rows; no message repeats a national ID.
 
-mod code_page;
 mod damage;
 mod dialect;
-mod encoding;
 mod findings;
 mod glossary;
 mod header;
-mod hidden_rows;
 mod memory;
 mod names;
 mod options;
@@ -24,16 +21,19 @@ pub(crate) mod tests;
 mod text;
 mod workbook;
 
-use std::{collections::BTreeSet, io, ops::ControlFlow};
+use std::{
+    collections::BTreeSet,
+    io,
+    ops::{ControlFlow, Range},
+};
 
 pub use damage::{Damage, Suspicions};
 pub use dialect::Dialect;
-use dialect::{Survey, Translator, UsedColumn};
-pub(crate) use encoding::encoding_of;
+use dialect::{Survey, Translator};
+pub(crate) use findings::first_and_more;
 pub use findings::{BadLine, Findings};
+pub(crate) use header::Column;
 use header::Header;
-pub(crate) use header::{Column, Holds};
-use hidden_rows::HiddenRows;
 pub(crate) use memory::has_header_of;
 use names::Names;
 pub(crate) use names::{folded, usual_unit};
@@ -46,6 +46,7 @@ pub(crate) use setting::Setting;
 use sheets::Choice;
 pub use sheets::Sheets;
 pub use source::Source;
+pub(crate) use text::guess_encoding;
 
 use crate::limits::{
     BAD_ROWS_LISTED_MAX, HEADER_ROWS_MAX, SHEET_LINES_MAX, SHEETS_MAX, UNPACKED_BYTES_MAX,
@@ -74,6 +75,14 @@ pub enum TableError {
         "the workbook is damaged, has a password, is older than Excel 97, or is not .xlsx, .xls or .ods: save it as `CSV UTF-8` or as .xlsx"
     )]
     Workbook,
+    /// It is HTML or XML, as websites export it under the name of a workbook.
+    #[error(
+        "it is a web page or XML, whatever its name says: open it in a spreadsheet program, and save it as .xlsx"
+    )]
+    Markup,
+    /// What is wrong with this line would also change other rows, or cannot be seen in its cells.
+    #[error("line {0}: {1}")]
+    Line(u64, &'static str),
     /// The sheet that was asked for does not exist.
     #[error("it has no such sheet; {0}")]
     NoSheet(String),
@@ -94,22 +103,6 @@ pub enum TableError {
     /// The options do not fit this kind of table.
     #[error("{0}")]
     Options(String),
-    /// The header has a column twice.
-    #[error(
-        "line {line} names `{name}` twice, in the columns {first} and {second}: {advice}, or rename one"
-    )]
-    NamedTwice {
-        /// Of the file, from 1.
-        line: u64,
-        /// The column's English name.
-        name: &'static str,
-        /// The letter of one column.
-        first: String,
-        /// The letter of the other.
-        second: String,
-        /// What helps, beside renaming one.
-        advice: &'static str,
-    },
 }
 
 /// What a kind of file looks like.
@@ -141,10 +134,25 @@ enum CellKind {
 type Visitor<'a> = &'a mut dyn FnMut(u64, Cells<'_>, &[CellKind]) -> ControlFlow<()>;
 
 /// One way to see a file as rows: a sheet of a workbook, or a text with one of the separators.
+#[derive(Clone, Default)]
 struct View {
     /// `None`: it is a text.
     sheet: Option<String>,
     is_hidden: bool,
+    /// The lines that a filter, a closed group or the user has hidden, in order.
+    hidden_lines: Vec<Range<u64>>,
+    /// `None`: it is a sheet.
+    text: Option<(TextEncoding, Separator)>,
+}
+
+/// How a view ends, if a scan has reached its end.
+#[derive(Clone, Copy)]
+enum Ending {
+    Whole,
+    /// No line break follows the row that begins in this line.
+    WithinLine(u64),
+    /// An `.xls` sheet has content in the last row that the format has.
+    Full,
 }
 
 /// A file in one of the formats.
@@ -157,27 +165,7 @@ trait Grid {
         view: usize,
         header: Option<&Header>,
         visit: Visitor<'_>,
-    ) -> Result<(), TableError>;
-
-    /// `None`: it is a workbook.
-    fn text_form(&self, _view: usize) -> Option<text::TextForm> {
-        None
-    }
-
-    /// The line of the last row, if a scan has found that no line break follows it.
-    fn open_line(&self) -> Option<u64> {
-        None
-    }
-
-    /// The rows of a view that a spreadsheet program does not show.
-    fn hidden_rows(&self, _view: usize) -> Result<HiddenRows, TableError> {
-        Ok(HiddenRows::default())
-    }
-
-    /// Why the view that was scanned last may lack rows.
-    fn doubt(&self) -> Option<&'static str> {
-        None
-    }
+    ) -> Result<Ending, TableError>;
 }
 
 /// Passes each row to `take`, which uses it or says what is wrong with it. Gives up after many bad rows without a good one.
@@ -205,13 +193,18 @@ pub(crate) fn read_while(
     let mut grid = source.open(layout.bytes_max, &names)?;
     let mut findings = Findings::default();
     let headers = find_headers(&mut *grid, &choice, &names, &mut findings)?;
-    let mut survey = Survey::new(&names);
+    let (mut survey, views) = (Survey::default(), grid.views());
     for (view, header) in &headers {
-        survey.add(&mut *grid, *view, header, layout.rows_max)?;
+        survey.add(
+            &mut *grid,
+            (*view, &views[*view]),
+            header,
+            &names,
+            layout.rows_max,
+        )?;
     }
-    let translator = survey.conclude(&mut findings)?;
+    let translator = survey.conclude(&names, &mut findings)?;
     let (mut rows, mut taken) = (0, 0);
-    let views = grid.views();
     for (view, header) in headers {
         findings.sheet.clone_from(&views[view].sheet);
         let sheet = views[view].sheet.as_deref().filter(|_| choice.is_all());
@@ -221,11 +214,10 @@ pub(crate) fn read_while(
         let mut reader = Reader {
             header: &header,
             translator: &translator,
-            used: dialect::used_columns(&header, &setting),
             findings,
             unnamed: BTreeSet::new(),
             refuses_unknown: options.as_ref().is_some_and(|it| it.refuse_unknown_columns),
-            hidden: grid.hidden_rows(view)?,
+            hidden: &views[view].hidden_lines,
             hidden_taken: None,
             long_line: None,
             has_fitting_row: false,
@@ -233,7 +225,7 @@ pub(crate) fn read_while(
         };
         header.describe(&mut reader.findings);
         let mut is_too_long = false;
-        grid.scan(view, Some(&header), &mut |line, cells, kinds| {
+        let ending = grid.scan(view, Some(&header), &mut |line, cells, kinds| {
             rows += usize::from(line > header.line);
             is_too_long = sheet.is_some() && line > SHEET_LINES_MAX;
             if line != header.line && !is_too_long {
@@ -257,42 +249,37 @@ pub(crate) fn read_while(
         reader.suspect_hidden_rows();
         reader.suspect_long_rows();
         (findings, taken) = (reader.findings, reader.taken);
-        if let Some(doubt) = grid.doubt() {
-            findings.suspect(Damage::FullSheet, || doubt.to_owned());
+        match ending {
+            Ending::Whole => {}
+            Ending::WithinLine(line) => findings.open_line = Some(line),
+            Ending::Full => findings.suspect(Damage::FullSheet, || {
+                "the sheet has all 65,536 rows that .xls can hold: if the original has more, save it as .xlsx".to_owned()
+            }),
         }
         findings.end_sheet();
         if findings.gave_up_at.is_some() || !is_wanted() {
             return Ok(findings);
         }
     }
-    check_end(&*grid, options.as_ref(), &mut findings);
-    check_widths(options.as_ref(), &mut findings);
+    if findings.dialect.encoding.is_some() {
+        check_ends(&options.unwrap_or_default(), &mut findings);
+    }
     Ok(findings)
 }
 
-/// Records how a text ends, and compares that with its dialect. A cut within a cell shows in no other way.
-fn check_end(grid: &dyn Grid, options: Option<&TableOptions>, findings: &mut Findings) {
-    findings.open_line = grid.open_line();
-    let is_text = findings.dialect.encoding.is_some();
-    findings.dialect.ends_with_line_break = is_text && findings.open_line.is_none();
-    let is_expected = options.is_some_and(|it| it.ends_with_line_break);
-    if let Some(line) = findings.open_line.filter(|_| is_expected) {
+/// Records how a text and its rows end, and compares that with its dialect. A cut within a cell shows in no other way, and some
+/// programs omit empty cells at the end of a row, so a short row alone means nothing.
+fn check_ends(options: &TableOptions, findings: &mut Findings) {
+    let (open_line, short_line) = (findings.open_line, findings.short_line);
+    findings.dialect.ends_with_line_break = open_line.is_none();
+    findings.dialect.has_whole_rows = short_line.is_none();
+    if let Some(line) = open_line.filter(|_| options.ends_with_line_break) {
         findings.suspect(Damage::CutOff, || {
             format!("the file seems to be cut off in line {line}, because its dialect ends with a line break: get all of it again")
         });
     }
-}
-
-/// The same for the width of its rows. Some programs omit empty cells at the end of a row, so a short row alone means nothing.
-fn check_widths(options: Option<&TableOptions>, findings: &mut Findings) {
-    let is_text = findings.dialect.encoding.is_some();
-    findings.dialect.has_whole_rows = is_text && findings.short_line.is_none();
-    let is_expected = is_text && options.is_some_and(|it| it.has_whole_rows);
     // A last row that is cut off has a sign of its own.
-    let short_line = findings
-        .short_line
-        .filter(|it| Some(*it) != findings.open_line);
-    if let Some(line) = short_line.filter(|_| is_expected) {
+    if let Some(line) = short_line.filter(|_| options.has_whole_rows && short_line != open_line) {
         findings.suspect(Damage::ShortRows, || {
             format!("line {line} has fewer cells than the header, unlike the rows of its dialect: the missing cells count as empty")
         });
@@ -367,14 +354,13 @@ fn find_headers(
 /// Sorts rows into used, skipped and bad ones.
 struct Reader<'a> {
     header: &'a Header,
-    translator: &'a Translator,
-    used: Vec<UsedColumn>,
+    translator: &'a Translator<'a>,
     findings: Findings,
     /// The columns without a name that were noted.
     unnamed: BTreeSet<usize>,
     /// Whether every column must be read or ignored.
     refuses_unknown: bool,
-    hidden: HiddenRows,
+    hidden: &'a [Range<u64>],
     /// The first hidden line that was taken, and the number of all of them.
     hidden_taken: Option<(u64, u64)>,
     /// The first line that was taken although a separator may have shifted its cells.
@@ -395,7 +381,7 @@ impl Reader<'_> {
         let whole_line = |message| Fault::new("", message);
         let taken = cells.map_err(whole_line).and_then(|cells| {
             let row = Row::new(line, cells, self.header, &mut self.findings)?;
-            let translated = self.translator.row(cells, kinds, &self.used)?;
+            let translated = self.translator.row(cells, kinds, self.header)?;
             take(&mut row.translated(&translated))?;
             self.note_unused(line, cells);
             if cells.len() < self.header.width() {
@@ -405,7 +391,8 @@ impl Reader<'_> {
         });
         let Err(fault) = taken else {
             self.taken += 1;
-            if self.hidden.contains(line) {
+            let run = self.hidden.partition_point(|run| run.end <= line);
+            if self.hidden.get(run).is_some_and(|run| run.contains(&line)) {
                 self.hidden_taken.get_or_insert((line, 0)).1 += 1;
             }
             return;

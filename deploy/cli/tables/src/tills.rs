@@ -14,15 +14,12 @@ use crate::{
     counts,
     limits::FILE_BYTES_MAX,
     sites::{self, CODE_COLUMN},
-    table::{self, Column, Fault, Findings, Holds, Layout, Row, Source, TableError, plain},
+    table::{self, Column, Fault, Findings, Layout, Row, Source, TableError, plain},
 };
 
 const ORDERS: Layout = Layout {
     name: "tills",
-    columns: &[
-        CODE_COLUMN,
-        Column::optional(&["tills"], &["계산대수"]).holding(Holds::Number),
-    ],
+    columns: &[CODE_COLUMN, Column::optional(&["tills"], &["계산대수"])],
     bytes_max: FILE_BYTES_MAX,
     rows_max: usize::MAX,
 };

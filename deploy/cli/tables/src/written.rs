@@ -1,9 +1,9 @@
 //! Texts, dates and times outside tables, read as they are in tables: for options and configuration files.
 
-use encoding_rs::EUC_KR;
+use encoding_rs::{EUC_KR, UTF_8};
 use jiff::civil::{Date, Time};
 
-use crate::{dates, table::encoding_of};
+use crate::{dates, table::guess_encoding};
 
 pub use crate::dates::NO_SUCH_DAY;
 
@@ -16,15 +16,21 @@ pub struct Text {
     pub is_code_page: bool,
 }
 
-/// Decodes UTF-8, UTF-16 or code page 949.
+/// Decodes UTF-8, UTF-16 with a byte order mark, or code page 949.
 ///
 /// # Errors
 /// The first line, from 1, with bytes that are no text.
 pub fn text(bytes: &[u8]) -> Result<Text, usize> {
-    let (text, encoding, is_damaged) = encoding_of(bytes).decode(bytes);
-    if is_damaged {
-        let readable = text.split(char::REPLACEMENT_CHARACTER).next();
-        return Err(1 + readable.unwrap_or_default().matches('\n').count());
+    // With a hint at Korea, the detector would take the accents of damaged UTF-8 for Korean letters.
+    let guessed = guess_encoding(bytes, None).expect("memory can be read");
+    // A byte order mark outranks this choice. Any other code page is damaged UTF-8, so that its line is named.
+    let encoding = guessed
+        .filter(|guessed| *guessed == EUC_KR)
+        .unwrap_or(UTF_8);
+    let (text, encoding, _) = encoding.decode(bytes);
+    // UTF-16 without a byte order mark is read with zeros between its letters.
+    if let Some((readable, _)) = text.split_once([char::REPLACEMENT_CHARACTER, '\0']) {
+        return Err(1 + readable.matches('\n').count());
     }
     Ok(Text {
         text: text.into_owned(),

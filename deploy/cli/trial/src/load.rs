@@ -10,20 +10,17 @@ mod audit;
 mod buyer;
 mod customers;
 mod history;
-mod in_doubt;
 mod morning;
 mod nothing_granted;
-mod pace;
 mod plan;
 mod player;
 mod report;
 mod restock;
-mod results;
 mod tally;
 mod testbed;
 mod totals;
 
-use std::{collections::BTreeSet, num::NonZeroU64, sync::Arc};
+use std::{collections::BTreeSet, num::NonZeroU64};
 
 use futures_util::future::LocalBoxFuture;
 use quorate_client::Operator;
@@ -39,7 +36,7 @@ use crate::purpose;
 use args::Profile;
 use customers::Customers;
 use morning::Morning;
-use plan::{Plan, Steady};
+use plan::Plan;
 use report::Report;
 use testbed::Testbed;
 use totals::{Comparison, Totals};
@@ -64,55 +61,33 @@ async fn send_and_report(args: LoadArgs, context: &CliContext) -> Result<Exit, F
     hazard::confirm(invented_sales(&args, context).await?)?;
     let seed = args.seed.unwrap_or_else(|| context.env.random_u64());
     let verifies = args.verify || args.profile == Profile::Morning;
-    let operator = match verifies || args.sites.is_some() {
-        true => Some(context.operator()?),
-        false => None,
-    };
-    let sites = testbed::sites(&args, operator.as_ref(), context).await?;
+    let needs_operator = verifies || args.sites.is_some();
+    let operator = needs_operator.then(|| context.operator()).transpose()?;
+    let operator = operator.as_ref();
+    let sites = testbed::sites(&args, operator, context).await?;
     let site_count = sites.as_ref().map_or(1, Vec::len);
     let mut customers = Customers::invent(&args, seed, context).await?;
     let (plan, used_sites, calls) = plan(&args, seed, &customers, site_count)?;
     customers.enrol(context).await?;
-    let testbed = Testbed::new(
-        &args,
-        customers,
-        sites,
-        used_sites,
-        operator.as_ref(),
-        context,
-    )
-    .await?;
-    let testbed = Arc::new(testbed);
+    let testbed = Testbed::new(&args, customers, sites, used_sites, operator, context).await?;
     context
         .output
         .print_progress(&format!("selling program {}", testbed.program));
-    let before = totals(
-        verifies,
-        operator.as_ref(),
-        context,
-        "reading the counts before the load",
-    )
-    .await?;
-    let played = player::play(&args, plan, calls, testbed.clone(), context).await?;
-    restock::restock(&played.tally.sold_at, &testbed).await;
-    if let Some(operator) = operator.as_ref().filter(|_| args.sites.is_some()) {
-        testbed.free_places(operator, context).await;
+    let verifier = operator.filter(|_| verifies);
+    let before = totals(verifier, "reading the counts before the load", context).await?;
+    let played = player::play(&args, plan, calls, testbed, context).await?;
+    restock::restock(&played.tally.sold_at, &played.testbed).await;
+    if let Some(operator) = operator.filter(|_| args.sites.is_some()) {
+        played.testbed.free_places(operator, context).await;
     }
-    let after = totals(
-        verifies,
-        operator.as_ref(),
-        context,
-        "reading the counts after the load",
-    )
-    .await?;
-    let comparison = before.zip(after).map(|(before, after)| {
-        Comparison::new(
-            Totals::of_tally(&played.tally),
-            Totals::between(&before, &after),
-        )
-    });
-    let why = nothing_granted::why(&played, &testbed).await;
-    let report = Report::new(&args, seed, &played, &testbed.customers, comparison, why);
+    let after = totals(verifier, "reading the counts after the load", context).await?;
+    let counted = before
+        .zip(after)
+        .map(|(before, after)| Totals::between(&before, &after));
+    let comparison =
+        counted.map(|counted| Comparison::new(Totals::of_tally(&played.tally), counted));
+    let why = nothing_granted::why(&played).await;
+    let report = Report::new(&args, seed, &played, comparison, why);
     context
         .output
         .print(&report, |painter| report.render(painter))?;
@@ -141,7 +116,7 @@ fn ensure_they_exist(first: u64, citizens: u64) -> Result<(), Failure> {
 }
 
 /// A plan, the sites it uses (`None`: all), and the number of its calls, if it ends by itself.
-type PlannedLoad = (Box<dyn Plan>, Option<BTreeSet<usize>>, Option<u64>);
+type PlannedLoad = (Plan, Option<BTreeSet<usize>>, Option<u64>);
 
 fn plan(
     args: &LoadArgs,
@@ -152,8 +127,8 @@ fn plan(
     match args.profile {
         Profile::Steady => {
             let checks = args.checks.unwrap_or(0.0);
-            let steady = Steady::new(seed, sites, customers.count, args.qty.amount(), checks);
-            Ok((Box::new(steady), None, args.count.map(NonZeroU64::get)))
+            let steady = plan::steady(seed, sites, customers.count, args.qty.amount(), checks);
+            Ok((steady, None, args.count.map(NonZeroU64::get)))
         }
         Profile::Morning => {
             if args.sites.is_none() {
@@ -161,29 +136,30 @@ fn plan(
                     .next("name a file of them with --sites"));
             }
             let checks = args.checks.unwrap_or(MORNING_CHECK_SHARE);
-            let morning = || {
-                Morning::new(seed, sites, customers.count, checks)
-                    .at_most(customers.holders.units_max())
-            };
-            let outline = morning().outline();
-            let whole = args.count.is_none() && args.duration.is_none();
-            Ok((
-                Box::new(morning()),
-                Some(outline.sites),
-                whole.then_some(outline.calls),
-            ))
+            let units_max = customers.holders.units_max();
+            let morning = || Morning::new(seed, sites, customers.count, checks, units_max);
+            let (mut used, mut calls) = (BTreeSet::new(), 0);
+            for visit in morning() {
+                used.insert(visit.site);
+                calls += visit
+                    .orders
+                    .iter()
+                    .map(|order| order.act.calls())
+                    .sum::<u64>();
+            }
+            let is_whole = args.count.is_none() && args.duration.is_none();
+            Ok((Box::new(morning()), Some(used), is_whole.then_some(calls)))
         }
     }
 }
 
-/// The cluster's counts so far.
+/// The cluster's counts so far; `None` without an operator.
 async fn totals(
-    wanted: bool,
     operator: Option<&Operator>,
-    context: &CliContext,
     what: &'static str,
+    context: &CliContext,
 ) -> Result<Option<admin::Totals>, Failure> {
-    let Some(operator) = operator.filter(|_| wanted) else {
+    let Some(operator) = operator else {
         return Ok(None);
     };
     context.output.print_progress(what);

@@ -13,17 +13,16 @@ mod report;
 mod watch;
 
 use std::{
+    cell::RefCell,
     collections::{BTreeMap, BTreeSet},
     path::PathBuf,
-    sync::Mutex,
     time::Duration,
 };
 
 use clap::Args;
 use jiff::{Timestamp, tz::TimeZone};
 use quorate_client::{
-    AdminClient, DeviceKey, NationalId, Operator, SaleRequest, StockClient, Terminal,
-    TerminalIdentity,
+    AdminClient, DeviceKey, NationalId, Operator, SaleRequest, Terminal, TerminalIdentity,
 };
 use quorate_common::{
     context::{CliContext, CommonOptions},
@@ -39,14 +38,13 @@ use quorate_proto::{
     admin::Site,
     ids::{DeviceId, ProgramId, SiteCode},
     time::instant,
-    v1::GetStockRequest,
 };
 use quorate_tables::{
     record::{self, Only, RecordError, Transition},
     sites::without_zeros,
 };
 
-use crate::{local_cluster::trial::Trial, purpose};
+use crate::{local_cluster::trial::with_trial, purpose};
 use buyers::Buyers;
 use clock::{ClusterClock, Reading};
 use compare::{Expected, compare};
@@ -112,19 +110,11 @@ pub async fn run(
         return replay(&transitions, &profiles, &context).await;
     }
     let starts_at = clock_start(&transitions, args.speed)?;
-    let mut trial = Trial::start(starts_at, args.speed, &env).await?;
-    let file = trial.context();
-    let played = async {
-        let context = CliContext::from_file(&file, options.timeout, output, env.clone())?;
+    with_trial(starts_at, args.speed, &env, async |file| {
+        let context = CliContext::from_file(file, options.timeout, output, env.clone())?;
         replay(&transitions, &profiles, &context).await
-    };
-    let ended = tokio::select! {
-        biased;
-        ended = played => ended,
-        failure = trial.failure() => Err(failure),
-    };
-    trial.end().await;
-    ended
+    })
+    .await
 }
 
 /// The recorded levels that are replayed.
@@ -217,7 +207,7 @@ async fn replay(
         clock,
         zone: zone(),
         program,
-        buyers: Mutex::new(Buyers::new(context.env.random_u64())),
+        buyers: RefCell::new(Buyers::new(context.env.random_u64())),
         began,
         time_limit: context.time_limit,
         env: context.env.clone(),
@@ -241,9 +231,10 @@ async fn replay(
     context
         .output
         .print(&report, |painter| report.render(painter))?;
-    Ok(match report.equal {
-        true => Exit::Ok,
-        false => Exit::Difference,
+    Ok(if report.equal {
+        Exit::Ok
+    } else {
+        Exit::Difference
     })
 }
 
@@ -284,9 +275,7 @@ async fn log_in(
         let enrolled = operator.change(identity.enrollment(), method, context.time_limit);
         enrolled.await?;
         let terminal = Terminal::new(context.connection()?, identity);
-        let method = StockClient::get_stock;
-        let stock = terminal.read(GetStockRequest {}, method, context.time_limit);
-        let stock = stock.await?;
+        let stock = terminal.stock(context.time_limit).await?;
         if stock.products.iter().any(|product| product.received > 0) {
             return Err(Failure::usage(format!(
                 "site {site} has received goods on this cluster; a replay starts without stock"

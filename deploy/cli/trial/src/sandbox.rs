@@ -137,7 +137,7 @@ async fn examine(
     let context = prepare::terminal_context(layout, front.addresses())?;
     let wish = args.wish();
     front.transcript().wish = wish;
-    let counter = Counter::new(args.command, context, layout.path("terminal.log"), env)?;
+    let counter = Counter::new(&args.command, context, layout.path("terminal.log"), env)?;
     children.start_servers(checklist).await?;
     populate::populate(layout, OpeningStock::AtSomeSites, checklist, env).await?;
     let addresses = front.addresses().join(" and ");

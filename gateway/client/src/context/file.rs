@@ -8,25 +8,25 @@ use serde::{Deserialize, Serialize};
 
 use crate::national_id::NationalId;
 
-/// Every key of a context file, as it is read. [`Context::of_keys`](super::Context::of_keys) makes them usable.
-#[derive(Clone, Debug, Deserialize)]
+/// The keys of a context file. End a literal with `..Default::default()`, because it can get more.
+#[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
-pub struct ContextKeys {
+pub struct ContextFile {
     /// `host:port` of one or several gateways; the first is used until it fails.
     pub gateways: Vec<String>,
     /// An HTTP proxy through which the gateways are reached, as `http://host:port`. It must allow `CONNECT` to their ports without a
     /// password. No proxy is taken from the environment, and the listeners in `public` are reached directly.
-    #[serde(default)]
+    // A context that a command derives from this one is for another machine, so it gets no proxy.
+    #[serde(default, skip_serializing)]
     pub proxy: Option<String>,
     /// `host:port` of public listeners, which `quorate replay` reads.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub public: Vec<String>,
     /// The authority of the gateways' certificates, as PEM.
     pub ca: PathBuf,
     /// The program of commands that name none. Without it, `check`, `sell`, `void`, `history`, `stock` and `terminal` use the
     /// cluster's default program.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "String::is_empty")]
     pub program: String,
     /// The time zone of the program, in which times are shown.
     pub time_zone: String,
@@ -35,45 +35,14 @@ pub struct ContextKeys {
     pub id_scheme: String,
     /// The purpose of the cluster, as in `cluster.toml`. With `production`, commands refuse national IDs as arguments.
     /// Default: `production`.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub purpose: Option<PurposeName>,
     /// The clock of the cluster, as in `cluster.toml`.
-    #[serde(default)]
+    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock: Option<ClockEntry>,
     /// The device as which `check`, `sell`, `void`, `history`, `stock` and `terminal` log in.
     pub terminal: Option<TerminalEntry>,
     /// The identity for `quorate admin` and `quorate console`.
-    pub operator: Option<OperatorEntry>,
-}
-
-/// The keys that commands write into a context file. End a literal with `..Default::default()`, because it can get more.
-#[derive(Clone, Debug, Deserialize, Serialize)]
-#[serde(deny_unknown_fields)]
-pub struct ContextFile {
-    /// See [`ContextKeys::gateways`].
-    pub gateways: Vec<String>,
-    /// See [`ContextKeys::public`].
-    #[serde(default, skip_serializing_if = "Vec::is_empty")]
-    pub public: Vec<String>,
-    /// See [`ContextKeys::ca`].
-    pub ca: PathBuf,
-    /// See [`ContextKeys::program`].
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub program: String,
-    /// See [`ContextKeys::time_zone`].
-    pub time_zone: String,
-    /// See [`ContextKeys::id_scheme`].
-    #[serde(default = "kr_rrn")]
-    pub id_scheme: String,
-    /// See [`ContextKeys::purpose`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub purpose: Option<PurposeName>,
-    /// See [`ContextKeys::clock`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub clock: Option<ClockEntry>,
-    /// See [`ContextKeys::terminal`].
-    pub terminal: Option<TerminalEntry>,
-    /// See [`ContextKeys::operator`].
     pub operator: Option<OperatorEntry>,
 }
 
@@ -131,6 +100,7 @@ impl Default for ContextFile {
     fn default() -> Self {
         Self {
             gateways: Vec::new(),
+            proxy: None,
             public: Vec::new(),
             ca: PathBuf::new(),
             program: String::new(),

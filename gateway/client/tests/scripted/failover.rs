@@ -50,7 +50,6 @@ async fn suspend(operator: &Operator) {
     operator.change(request, method, MINUTE).await.unwrap();
 }
 
-/// The scripted gateways have no status, so another call stands in for it.
 async fn read(operator: &Operator) {
     let (request, method) = (SuspendSiteRequest::default(), AdminClient::suspend_site);
     operator.call(request, method, MINUTE).await.unwrap();
@@ -149,11 +148,9 @@ async fn a_login_that_needs_more_time_than_a_customer_has_goes_on_apart() {
 
 #[tokio::test]
 async fn an_operator_goes_to_the_gateway_that_reaches_most_nodes() {
-    let (new, old_and_cut_off) = (Front::reaching, Front::default());
-    old_and_cut_off.reach(0);
+    let new = Front::reaching;
     let cases = [
         (vec![new(1), new(2), new(3)], 2),
-        (vec![new(1), old_and_cut_off, Front::default()], 2),
         (vec![new(0), new(2), new(1)], 1),
         (vec![new(1), new(1)], 0),
         (vec![new(0)], 0),
@@ -176,29 +173,23 @@ async fn an_operator_asks_nothing_more_until_its_gateway_is_cut_off() {
     for _ in 0..3 {
         read(&operator).await;
     }
-    // One has travelled beside the first call.
-    assert_eq!(fronts.each_ref().map(Front::health_checks), [1, 0]);
+    assert_eq!(fronts.each_ref().map(Front::health_checks), [0, 0]);
     fronts[0].reach(2);
     suspend(&operator).await;
     assert_eq!(connection.gateway(), addresses[1]);
 }
 
 #[tokio::test]
-async fn an_operator_leaves_a_gateway_of_an_earlier_release_that_is_cut_off() {
-    for (is_read, act) in [(true, Act::Grant), (false, Act::Hang)] {
-        let (testbed, cut_off) = (Testbed::new(), Front::default());
-        cut_off.reach(1);
-        let (first, _) = testbed.gateway(vec![], act).await;
-        let first = testbed.serve_behind(&first, &cut_off).await;
-        let (sound, second) = testbed.gateway(vec![], Act::Grant).await;
-        let operator = testbed.operator(&[first, second]);
-        if is_read {
-            read(&operator).await;
-        } else {
-            suspend(&operator).await;
-        }
-        assert_eq!(sound.seen().len(), 1);
-    }
+async fn an_operator_sends_no_field_that_a_running_gateway_would_drop() {
+    let testbed = Testbed::new();
+    let (_, _, connection) = behind(&testbed, vec![], &[Front::default()]).await;
+    let operator = Operator::new(connection);
+    let checked = operator.require_upgraded_gateways(MINUTE).await;
+    let refusal = checked.unwrap_err().to_string();
+    assert!(
+        refusal.contains("gateway old runs release 1.2.0"),
+        "{refusal}"
+    );
 }
 
 #[tokio::test]

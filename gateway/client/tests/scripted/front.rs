@@ -16,22 +16,17 @@ use tonic_health::pb::{
     health_server::Health,
 };
 
-/// By default that of a gateway of 1.1.0 that is ready. Clones are the same one.
+/// By default that of a gateway that reaches all nodes. Clones are the same one.
 #[derive(Clone, Default)]
 pub(crate) struct Front {
     /// `None`: all.
     nodes: Arc<Mutex<Option<u32>>>,
-    /// Whether it knows the headers about majorities.
-    is_new: bool,
     health_checks: Arc<AtomicU32>,
 }
 
 impl Front {
     pub(crate) fn reaching(nodes: u32) -> Self {
-        let front = Self {
-            is_new: true,
-            ..Self::default()
-        };
+        let front = Self::default();
         front.reach(nodes);
         front
     }
@@ -55,7 +50,7 @@ impl Front {
 
 impl Interceptor for Front {
     fn call(&mut self, request: Request<()>) -> Result<Request<()>, Status> {
-        let is_asked = self.is_new && request.metadata().contains_key(NEEDS_MAJORITY_HEADER);
+        let is_asked = request.metadata().contains_key(NEEDS_MAJORITY_HEADER);
         if !is_asked || self.has_majority() {
             return Ok(request);
         }
@@ -82,12 +77,10 @@ impl Health for Front {
         let mut response = Response::new(HealthCheckResponse {
             status: status.into(),
         });
-        if self.is_new {
-            let has_majority = self.has_majority().to_string().parse().unwrap();
-            let headers = response.metadata_mut();
-            headers.insert(HAS_MAJORITY_HEADER, has_majority);
-            headers.insert(NODES_REACHED_HEADER, self.nodes().into());
-        }
+        let has_majority = self.has_majority().to_string().parse().unwrap();
+        let headers = response.metadata_mut();
+        headers.insert(HAS_MAJORITY_HEADER, has_majority);
+        headers.insert(NODES_REACHED_HEADER, self.nodes().into());
         Ok(response)
     }
 

@@ -16,7 +16,6 @@ use quorate_client::{
 };
 use quorate_link::{ClientAuth, Env, Role, TlsClient, TlsServer, certs::CertificateAuthority};
 use quorate_proto::{
-    admin::admin_server::AdminServer,
     ids::{DeviceId, SiteCode},
     status::{ErrorReason, to_status},
     v1::{
@@ -26,9 +25,12 @@ use quorate_proto::{
         stock_server::StockServer,
     },
 };
-use tonic::{Request, Response, Status, transport::Server};
+use tonic::{
+    Request, Response, Status, service::interceptor::InterceptedService, transport::Server,
+};
 use tonic_health::pb::health_server::HealthServer;
 
+use super::operators::AdminServer;
 use crate::front::Front;
 
 /// What a gateway does with the next request.
@@ -61,7 +63,7 @@ struct Shared {
     /// Request ids of the records and quantities of the checks, in order.
     seen: Mutex<Vec<String>>,
     logins: AtomicU32,
-    /// Empty: that of an earlier release.
+    /// Empty: the gateway knows none.
     history_id: Mutex<String>,
     /// Rejects logins, and asks for the next one after this long.
     logins_delayed: Mutex<Option<Duration>>,
@@ -110,6 +112,12 @@ impl Testbed {
         (gateway, address)
     }
 
+    /// The same, and returns a terminal of that gateway.
+    pub(crate) async fn counter(&self, script: Vec<Act>, afterwards: Act) -> (Gateway, Terminal) {
+        let (gateway, address) = self.gateway(script, afterwards).await;
+        (gateway, self.terminal(&[address]))
+    }
+
     /// Serves a gateway at another address, too: as another gateway with the same keys. Returns the address.
     pub(crate) async fn serve(&self, gateway: &Gateway) -> String {
         let role = Role::Gateway("scripted".to_owned());
@@ -140,8 +148,8 @@ impl Testbed {
             .add_service(RationServer::new(gateway.clone()))
             .add_service(SessionsServer::new(gateway.clone()))
             .add_service(StockServer::new(gateway.clone()))
-            .add_service(AdminServer::with_interceptor(
-                gateway.clone(),
+            .add_service(InterceptedService::new(
+                AdminServer(gateway.clone()),
                 front.clone(),
             ))
             .add_service(HealthServer::new(front))
@@ -235,6 +243,15 @@ impl Gateway {
         }))
     }
 
+    /// Accepts only the newest session. `bearer`: if a session is needed.
+    pub(crate) fn authorize(&self, bearer: Option<&str>) -> Result<(), Status> {
+        let newest = format!("Bearer token-{}", self.logins());
+        if bearer.is_some_and(|bearer| bearer != newest) {
+            return Err(to_status(ErrorReason::SessionInvalid, "", &[], None));
+        }
+        Ok(())
+    }
+
     /// Records the request and takes the next step of the script. `bearer`: if a session is needed.
     pub(crate) async fn act(&self, seen: String, bearer: Option<&str>) -> Result<(), Status> {
         let act = {
@@ -242,10 +259,7 @@ impl Gateway {
             let mut script = self.shared.script.lock().expect("not poisoned");
             script.pop_front()
         };
-        let newest = format!("Bearer token-{}", self.logins());
-        if bearer.is_some_and(|bearer| bearer != newest) {
-            return Err(to_status(ErrorReason::SessionInvalid, "", &[], None));
-        }
+        self.authorize(bearer)?;
         match act.unwrap_or_else(|| self.shared.afterwards.clone()) {
             Act::Grant => Ok(()),
             Act::GrantAfterNext => {
@@ -380,11 +394,8 @@ impl Ration for Gateway {
         request: Request<v1::SettleRequest>,
     ) -> Result<Response<v1::SettleResponse>, Status> {
         let sent = request.get_ref();
-        self.act(
-            format!("{} of {}", sent.request_id, sent.sale_request_id),
-            bearer(&request),
-        )
-        .await?;
+        assert_ne!(sent.request_id, sent.sale_request_id);
+        self.act(sent.request_id.clone(), bearer(&request)).await?;
         Ok(Response::new(v1::SettleResponse {
             settled: true,
             lines: balances(&sent.lines),
@@ -459,13 +470,7 @@ impl Sessions for Gateway {
                 seconds: expires_at_s,
                 nanos: 0,
             }),
-            site_name: String::new(),
-            site_type: "01".to_owned(),
-            sealing_key: None,
-            paper_list_key: bytes::Bytes::new(),
-            previous_paper_list_key: None,
             history_id: self.shared.history_id.lock().expect("not poisoned").clone(),
-            programs: Vec::new(),
             ..Default::default()
         }))
     }

@@ -44,8 +44,7 @@ async fn only_another_history_causes_a_login() {
         skipped_minutes: AtomicU64::new(0),
     });
     testbed.env.clock = clock.clone();
-    let (gateway, address) = testbed.gateway(vec![], Act::Grant).await;
-    let terminal = testbed.terminal(&[address]);
+    let (gateway, terminal) = testbed.counter(vec![], Act::Grant).await;
     let after_two_minutes = async |announced: &str| {
         gateway.set_history(announced);
         let minutes = clock.skipped_minutes.fetch_add(2, Ordering::SeqCst);

@@ -17,8 +17,8 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, future::join_all, stream};
 use quorate_client::{
-    AdminClient, AdminError, IMPORT_BATCH_SITES, NationalId, Order, ReadError, SaleRequest,
-    SessionError, Terminal, WriteError, new_request_id, retry::Budget,
+    AdminClient, AdminError, IMPORT_BATCH_SITES, NationalId, Order, ReadError, SaleLine,
+    SaleRequest, SessionError, Terminal, WriteError, new_request_id, retry::Budget,
 };
 use quorate_link::Role;
 use quorate_proto::{
@@ -49,20 +49,53 @@ async fn record(
     (request_id, answer)
 }
 
+/// Every kind of request that writes.
+const WRITES: [&str; 3] = ["sale", "settlement", "stock"];
+
+/// Makes one of the [`WRITES`], and returns whether it was carried out.
+async fn write(
+    kind: &str,
+    terminal: &Terminal,
+    id: RequestId,
+    time_limit: Duration,
+) -> Result<bool, WriteError> {
+    let (order, product) = (Order::from(sale()), "kf-mask".parse().unwrap());
+    Ok(match kind {
+        "sale" => terminal
+            .record_order(id, &order, time_limit)
+            .await?
+            .is_granted(),
+        "settlement" => {
+            let (sold, lines) = (
+                order.recorded_as(terminal.new_request_id()),
+                order.all_lines(),
+            );
+            let answer = terminal.settle(id, &sold, &lines, time_limit).await?;
+            answer.settled && SaleLine::of_answer(&answer.lines) == lines
+        }
+        _ => {
+            let answer = terminal.receive_stock(id, product, 250, time_limit).await?;
+            answer
+                .stock
+                .is_some_and(|stock| (stock.received, &*stock.product) == (250, "kf-mask"))
+        }
+    })
+}
+
 #[tokio::test]
-async fn a_sale_is_retried_with_the_same_id_until_it_is_answered() {
+async fn a_write_is_retried_with_the_same_id_until_it_is_answered() {
+    use ErrorReason::{OutcomeUnknown, Overloaded, SessionExpired, ShardUnavailable};
     let testbed = Testbed::new();
-    let script = vec![
-        Act::Refuse(ErrorReason::ShardUnavailable),
-        Act::Refuse(ErrorReason::OutcomeUnknown),
-        Act::Refuse(ErrorReason::Overloaded),
-    ];
-    let (gateway, address) = testbed.gateway(script, Act::Grant).await;
-    let terminal = testbed.terminal(&[address]);
-    let (request_id, answer) = record(&testbed, &terminal, TIME_LIMIT).await;
-    assert!(answer.unwrap().is_granted());
-    assert_eq!(gateway.seen(), vec![request_id.to_string(); 4]);
-    assert_eq!(gateway.logins(), 1);
+    for kind in WRITES {
+        let script = [ShardUnavailable, OutcomeUnknown, SessionExpired, Overloaded];
+        let (gateway, terminal) = testbed
+            .counter(script.map(Act::Refuse).into(), Act::Grant)
+            .await;
+        let id = terminal.new_request_id();
+        assert_eq!(write(kind, &terminal, id, TIME_LIMIT).await, Ok(true));
+        assert_eq!(gateway.seen(), vec![id.to_string(); 5], "{kind}");
+        assert_eq!(gateway.logins(), 2, "the session has expired once");
+    }
 }
 
 #[tokio::test]
@@ -91,8 +124,7 @@ async fn a_final_error_is_not_retried() {
         if reason.retryable() || over {
             continue;
         }
-        let (gateway, address) = testbed.gateway(vec![], Act::Refuse(reason)).await;
-        let terminal = testbed.terminal(&[address]);
+        let (gateway, terminal) = testbed.counter(vec![], Act::Refuse(reason)).await;
         let (_, answer) = record(&testbed, &terminal, TIME_LIMIT).await;
         assert!(answer.is_err());
         assert_eq!(gateway.seen().len(), 1, "{reason:?}");
@@ -248,8 +280,7 @@ async fn a_session_is_kept_over_new_connections_and_at_other_gateways() {
 #[tokio::test]
 async fn many_calls_share_one_login() {
     let testbed = Testbed::new();
-    let (gateway, address) = testbed.gateway(vec![], Act::Grant).await;
-    let terminal = testbed.terminal(&[address]);
+    let (gateway, terminal) = testbed.counter(vec![], Act::Grant).await;
     let answers: Vec<_> = stream::iter(0..200)
         .map(|_| record(&testbed, &terminal, TIME_LIMIT))
         .buffer_unordered(100)
@@ -260,16 +291,29 @@ async fn many_calls_share_one_login() {
 }
 
 #[tokio::test]
-async fn a_gateway_that_hangs_leaves_a_sale_unknown_and_a_check_unanswered() {
+async fn a_gateway_that_hangs_leaves_a_write_unknown_and_a_read_unanswered() {
     let testbed = Testbed::new();
     let (_, address) = testbed.gateway(vec![], Act::Hang).await;
-    let terminal = testbed.terminal(&[address]);
-    let (sent, answer) = record(&testbed, &terminal, SHORT).await;
-    assert!(
-        matches!(answer, Err(WriteError::OutcomeUnknown { request_id, .. }) if request_id == sent)
-    );
-    let answer = terminal.check(&sale(), SHORT).await;
-    assert!(matches!(answer, Err(ReadError::Unavailable(_))));
+    let logged_in = async || {
+        let terminal = testbed.terminal(std::slice::from_ref(&address));
+        terminal.log_in(TIME_LIMIT).await.unwrap();
+        terminal
+    };
+    for kind in WRITES {
+        let id = new_request_id(&testbed.env);
+        let answer = write(kind, &logged_in().await, id, SHORT).await;
+        assert!(
+            matches!(answer, Err(WriteError::OutcomeUnknown { request_id, .. }) if request_id == id),
+            "{kind}"
+        );
+    }
+    for error in [
+        logged_in().await.check(&sale(), SHORT).await.err(),
+        logged_in().await.stock(SHORT).await.err(),
+        logged_in().await.site_sales(None, SHORT).await.err(),
+    ] {
+        assert!(matches!(error, Some(ReadError::Unavailable(_))));
+    }
 }
 
 #[tokio::test]
@@ -287,8 +331,7 @@ async fn a_terminal_whose_login_is_rejected_returns_when_it_is_asked_to() {
 #[tokio::test]
 async fn after_a_call_without_an_answer_the_next_one_waits() {
     let testbed = Testbed::new();
-    let (_, address) = testbed.gateway(vec![Act::Hang], Act::Grant).await;
-    let terminal = testbed.terminal(&[address]);
+    let (_, terminal) = testbed.counter(vec![Act::Hang], Act::Grant).await;
     assert!(record(&testbed, &terminal, SHORT).await.1.is_err());
     let start = testbed.env.monotonic();
     record(&testbed, &terminal, TIME_LIMIT).await.1.unwrap();
@@ -326,8 +369,7 @@ async fn the_requested_delay_is_kept() {
 
     // A delay beyond the deadline is not waited for: the caller gets the error at once.
     let afterwards = Act::RefuseFor(ErrorReason::Overloaded, HOUR);
-    let (_, address) = testbed.gateway(vec![], afterwards).await;
-    let terminal = testbed.terminal(&[address]);
+    let (_, terminal) = testbed.counter(vec![], afterwards).await;
     let recorded = record(&testbed, &terminal, HOUR / 2);
     let (_, answer) = testbed.env.timeout(HOUR / 60, recorded).await.unwrap();
     let Err(WriteError::Unavailable(outage)) = answer else {
@@ -350,8 +392,7 @@ async fn a_turn_is_not_spent_on_a_customer_whose_time_is_almost_over() {
 async fn a_long_wait_is_kept_if_the_gateway_does_not_call_back() {
     let testbed = Testbed::new();
     let script = vec![Act::RefuseFor(ErrorReason::Overloaded, HOUR)];
-    let (gateway, address) = testbed.gateway(script, Act::Grant).await;
-    let terminal = testbed.terminal(&[address]);
+    let (gateway, terminal) = testbed.counter(script, Act::Grant).await;
     record(&testbed, &terminal, TIME_LIMIT).await.1.unwrap_err();
     let next = testbed
         .env
@@ -364,10 +405,9 @@ async fn a_long_wait_is_kept_if_the_gateway_does_not_call_back() {
 async fn calls_that_waited_are_not_sent_after_the_first_of_them_was_rejected() {
     let testbed = Testbed::new();
     let reject = |wait| Act::RefuseFor(ErrorReason::Overloaded, wait);
-    let (gateway, address) = testbed
-        .gateway(vec![reject(SHORT)], reject(TIME_LIMIT))
+    let (gateway, terminal) = testbed
+        .counter(vec![reject(SHORT)], reject(TIME_LIMIT))
         .await;
-    let terminal = testbed.terminal(&[address]);
     terminal.log_in(TIME_LIMIT).await.unwrap();
     record(&testbed, &terminal, SHORT).await.1.unwrap_err();
     for (_, answer) in join_all((0..10).map(|_| record(&testbed, &terminal, TIME_LIMIT))).await {
@@ -379,8 +419,7 @@ async fn calls_that_waited_are_not_sent_after_the_first_of_them_was_rejected() {
 #[tokio::test]
 async fn a_pause_holds_back_customers_and_uploads_but_no_settlement() {
     let testbed = Testbed::new();
-    let (gateway, address) = testbed.gateway(vec![], Act::Grant).await;
-    let terminal = testbed.terminal(&[address]);
+    let (gateway, terminal) = testbed.counter(vec![], Act::Grant).await;
     gateway.ask_for_pauses(HOUR);
     let (sale_id, first) = record(&testbed, &terminal, TIME_LIMIT).await;
     assert!(first.unwrap().is_granted());
@@ -404,8 +443,7 @@ async fn a_pause_holds_back_customers_and_uploads_but_no_settlement() {
 #[tokio::test]
 async fn a_pause_of_uploads_holds_back_no_customer_and_the_next_sale_can_end_it() {
     let testbed = Testbed::new();
-    let (gateway, address) = testbed.gateway(vec![], Act::Grant).await;
-    let terminal = testbed.terminal(&[address]);
+    let (gateway, terminal) = testbed.counter(vec![], Act::Grant).await;
     gateway.ask_for_upload_pauses(Some(HOUR));
     record(&testbed, &terminal, TIME_LIMIT).await.1.unwrap();
     terminal.check(&sale(), TIME_LIMIT).await.unwrap();
@@ -439,8 +477,7 @@ async fn uploads_and_logins_wait_after_an_overload_too() {
 #[tokio::test]
 async fn a_terminal_without_a_program_asks_again_for_the_default() {
     let testbed = Testbed::new();
-    let (gateway, address) = testbed.gateway(vec![], Act::Grant).await;
-    let terminal = testbed.terminal(&[address]);
+    let (gateway, terminal) = testbed.counter(vec![], Act::Grant).await;
     for logins in 1..=2 {
         let error = terminal.program(TIME_LIMIT).await.unwrap_err();
         assert_eq!(error.to_string(), "the cluster has no program yet");
@@ -451,10 +488,9 @@ async fn a_terminal_without_a_program_asks_again_for_the_default() {
 #[tokio::test]
 async fn retries_stay_within_their_budget_during_an_outage() {
     let testbed = Testbed::new();
-    let (gateway, address) = testbed
-        .gateway(vec![], Act::Refuse(ErrorReason::ShardUnavailable))
+    let (gateway, terminal) = testbed
+        .counter(vec![], Act::Refuse(ErrorReason::ShardUnavailable))
         .await;
-    let terminal = testbed.terminal(&[address]);
     let calls = 500;
     let answers: Vec<_> = stream::iter(0..calls)
         .map(|_| record(&testbed, &terminal, SHORT))
@@ -517,60 +553,37 @@ async fn a_refused_import_stops_and_reports_its_position() {
 }
 
 #[tokio::test]
-async fn the_import_of_a_register_continues_where_its_stream_broke_and_stops_at_a_refusal() {
-    use quorate_proto::admin::{ImportRegisterRequest, ImportedRow};
+async fn a_batch_of_rows_keeps_its_index_in_another_stream_and_a_refusal_ends_the_import() {
+    use quorate_proto::admin::{FileRow, ImportRowsRequest};
 
     let testbed = Testbed::new();
     let broken = Act::Refuse(ErrorReason::ShardUnavailable);
     let script = vec![Act::Grant, broken, Act::Grant, Act::Grant];
     let refused = Act::Refuse(ErrorReason::InvalidField);
     let (gateway, address) = testbed.gateway(script, refused).await;
-    let (sender, batches) = tokio::sync::mpsc::channel(5);
-    for line in 1..=5 {
-        let row = ImportedRow {
-            line,
-            ..ImportedRow::default()
-        };
-        sender.send(vec![row; line as usize]).await.unwrap();
-    }
-    drop(sender);
-    let (start, mut answered) = (ImportRegisterRequest::default(), Vec::new());
-    let error = testbed
-        .operator(&[testbed.unused_address().await, address])
-        .import_register(start, batches, TIME_LIMIT, |it| answered.push(it.valid))
-        .await
-        .unwrap_err();
-    assert_eq!(gateway.seen(), ["1", "2", "2", "3", "4"]);
-    assert_eq!((answered, error.rows_done), (vec![1, 2, 3], 6));
-    assert!(matches!(error.source, AdminError::Rejected(_)), "{error}");
-}
-
-#[tokio::test]
-async fn a_batch_of_a_numbered_import_keeps_its_index_in_another_stream() {
-    use quorate_proto::admin::{FileRow, ImportRowsRequest};
-
-    let testbed = Testbed::new();
-    let script = vec![Act::Grant, Act::Refuse(ErrorReason::ShardUnavailable)];
-    let (gateway, address) = testbed.gateway(script, Act::Grant).await;
     let batch = |line| {
-        vec![FileRow {
+        let row = FileRow {
             line,
             ..FileRow::default()
-        }]
+        };
+        vec![row; line as usize]
     };
-    let (sender, batches) = tokio::sync::mpsc::channel(3);
-    for line in 3..=5 {
+    let (sender, batches) = tokio::sync::mpsc::channel(4);
+    for line in 2..=5 {
         sender.send(batch(line)).await.unwrap();
     }
     drop(sender);
     let start = ImportRowsRequest {
-        rows: batch(2),
+        rows: batch(1),
         ..ImportRowsRequest::default()
     };
-    let operator = testbed.operator(&[address]);
-    let imported = operator.import_rows(start, batches, TIME_LIMIT, drop);
-    imported.await.unwrap();
-    assert_eq!(gateway.seen(), ["0:2", "1:3", "1:3", "2:4", "3:5"]);
+    let operator = testbed.operator(&[testbed.unused_address().await, address]);
+    let mut answers = 0;
+    let imported = operator.import_rows(start, batches, TIME_LIMIT, |_| answers += 1);
+    let error = imported.await.unwrap_err();
+    assert_eq!(gateway.seen(), ["0:1", "1:2", "1:2", "2:3", "3:4"]);
+    assert_eq!((answers, error.rows_done), (3, 6));
+    assert!(matches!(error.source, AdminError::Rejected(_)), "{error}");
 }
 
 #[tokio::test]

@@ -1,13 +1,12 @@
-//! Extended programs: what is sent for an order, a settlement and decimal stock, and how IDs and cards are read.
+//! Extended programs: what is sent for an order and for decimal stock, and how IDs and cards are read.
 
-use quorate_client::{Delta, HolderError, NationalId, Order, SaleLine, WriteError, new_request_id};
-use quorate_proto::{
-    status::ErrorReason,
-    v1::{AdjustmentReason, IdCheck, IdSchemeDefinition, ProgramSummary, id_check::Kind},
+use quorate_client::{HolderError, NationalId, Order, SaleLine, StockQuantity, new_request_id};
+use quorate_proto::v1::{
+    AdjustmentReason, IdCheck, IdSchemeDefinition, ProgramSummary, id_check::Kind,
 };
 
 use crate::{
-    SHORT, TIME_LIMIT,
+    TIME_LIMIT,
     gateway::{Act, Testbed},
     sale,
 };
@@ -37,8 +36,7 @@ fn fuel() -> ProgramSummary {
 #[tokio::test]
 async fn an_order_is_sent_with_its_lines_and_without_the_whole_quantity() {
     let testbed = Testbed::new();
-    let (gateway, address) = testbed.gateway(vec![], Act::Grant).await;
-    let terminal = testbed.terminal(&[address]);
+    let (gateway, terminal) = testbed.counter(vec![], Act::Grant).await;
     let lines = vec![line("rice", "2.500"), line("", "1")];
     let mut order = Order::new(sale().citizen, sale().program, lines.clone());
     (order.or_less, order.exception) = (true, "threat".parse().ok());
@@ -63,63 +61,28 @@ async fn an_order_is_sent_with_its_lines_and_without_the_whole_quantity() {
 }
 
 #[tokio::test]
-async fn a_settlement_is_retried_with_its_own_id_until_it_is_answered() {
-    use ErrorReason::{OutcomeUnknown, SessionExpired, ShardUnavailable};
-    let testbed = Testbed::new();
-    let script = [OutcomeUnknown, SessionExpired, ShardUnavailable].map(Act::Refuse);
-    let (gateway, address) = testbed.gateway(script.to_vec(), Act::Grant).await;
-    let terminal = testbed.terminal(&[address]);
-    let [sale_id, id] = [(); 2].map(|()| new_request_id(&testbed.env));
-    let (sold, lines) = (
-        Order::from(sale()).recorded_as(sale_id),
-        [line("petrol", "12.345")],
-    );
-    let answer = terminal
-        .settle(id, &sold, &lines, TIME_LIMIT)
-        .await
-        .unwrap();
-    assert!(answer.settled && SaleLine::of_answer(&answer.lines) == lines);
-    assert_eq!(gateway.seen(), vec![format!("{id} of {sale_id}"); 4]);
-}
-
-#[tokio::test]
-async fn a_settlement_without_an_answer_has_an_unknown_outcome() {
-    let testbed = Testbed::new();
-    let (_gateway, address) = testbed.gateway(vec![], Act::Hang).await;
-    let terminal = testbed.terminal(&[address]);
-    terminal.log_in(TIME_LIMIT).await.unwrap();
-    let [sale_id, id] = [(); 2].map(|()| new_request_id(&testbed.env));
-    let sold = Order::from(sale()).recorded_as(sale_id);
-    let answer = terminal.settle(id, &sold, &[line("", "0")], SHORT).await;
-    assert!(
-        matches!(answer, Err(WriteError::OutcomeUnknown { request_id, .. }) if request_id == id),
-        "{answer:?}"
-    );
-}
-
-#[tokio::test]
 async fn decimal_stock_is_sent_as_text_alone() {
     let testbed = Testbed::new();
-    let (_gateway, address) = testbed.gateway(vec![], Act::Grant).await;
-    let terminal = testbed.terminal(&[address]);
+    let (_gateway, terminal) = testbed.counter(vec![], Act::Grant).await;
     let (id, petrol) = (new_request_id(&testbed.env), "petrol".parse().unwrap());
-    let received =
-        terminal.receive_decimal_stock(id, petrol, "6600.50".parse().unwrap(), TIME_LIMIT);
+    let received = terminal.receive_stock(id, petrol, line("", "6600.50").quantity, TIME_LIMIT);
     let stock = received.await.unwrap().stock.unwrap();
     assert_eq!(
         (stock.received, &*stock.decimal.unwrap().received),
         (0, "6600.5")
     );
     for (typed, sent) in [("-0.25", "-0.25"), ("+1.5", "1.5")] {
-        let (delta, reason) = (typed.parse().unwrap(), AdjustmentReason::Counted);
-        let adjusted = terminal.adjust_decimal_stock(id, petrol, delta, reason, "", TIME_LIMIT);
+        let (delta, reason) = (
+            StockQuantity::parse(typed).unwrap(),
+            AdjustmentReason::Counted,
+        );
+        let adjusted = terminal.adjust_stock(id, petrol, delta, reason, "", TIME_LIMIT);
         let stock = adjusted.await.unwrap().stock.unwrap();
         assert_eq!(
             (stock.adjusted, &*stock.decimal.unwrap().adjusted),
             (0, sent)
         );
     }
-    assert!("--1".parse::<Delta>().is_err());
 }
 
 #[test]

@@ -2,14 +2,11 @@
 
 use std::pin::Pin;
 
-use futures_util::{Stream, StreamExt as _, stream};
-use quorate_proto::{
-    ids::RequestId,
-    v1::{self, stock_server::Stock},
-};
+use futures_util::Stream;
+use quorate_proto::v1::{self, stock_server::Stock};
 use tonic::{Request, Response, Status};
 
-use super::gateway::{Gateway, bearer, until_error};
+use super::gateway::{Gateway, bearer};
 
 fn changed(request_id: String, stock: v1::ProductStock) -> Response<v1::StockResponse> {
     Response::new(v1::StockResponse {
@@ -64,15 +61,9 @@ impl Stock for Gateway {
 
     async fn set_held(
         &self,
-        request: Request<v1::SetHeldRequest>,
+        _: Request<v1::SetHeldRequest>,
     ) -> Result<Response<v1::StockResponse>, Status> {
-        let sent = request.get_ref().clone();
-        self.act(sent.request_id.clone(), bearer(&request)).await?;
-        let stock = v1::ProductStock {
-            held: sent.held,
-            ..v1::ProductStock::default()
-        };
-        Ok(changed(sent.request_id, stock))
+        Err(Status::unimplemented("not scripted"))
     }
 
     async fn change_held(
@@ -84,37 +75,23 @@ impl Stock for Gateway {
 
     async fn stop_sales(
         &self,
-        request: Request<v1::StopSalesRequest>,
+        _: Request<v1::StopSalesRequest>,
     ) -> Result<Response<v1::StockResponse>, Status> {
-        let request_id = request.get_ref().request_id.clone();
-        self.act(request_id.clone(), bearer(&request)).await?;
-        let stock = v1::ProductStock {
-            sales_stopped: true,
-            ..v1::ProductStock::default()
-        };
-        Ok(changed(request_id, stock))
+        Err(Status::unimplemented("not scripted"))
     }
 
     async fn resume_sales(
         &self,
-        request: Request<v1::ResumeSalesRequest>,
+        _: Request<v1::ResumeSalesRequest>,
     ) -> Result<Response<v1::StockResponse>, Status> {
-        let request_id = request.get_ref().request_id.clone();
-        self.act(request_id.clone(), bearer(&request)).await?;
-        Ok(changed(request_id, v1::ProductStock::default()))
+        Err(Status::unimplemented("not scripted"))
     }
 
     async fn set_notice(
         &self,
-        request: Request<v1::SetNoticeRequest>,
+        _: Request<v1::SetNoticeRequest>,
     ) -> Result<Response<v1::SetNoticeResponse>, Status> {
-        let request_id = request.get_ref().request_id.clone();
-        self.act(request_id.clone(), bearer(&request)).await?;
-        Ok(Response::new(v1::SetNoticeResponse {
-            request_id,
-            repeated_answer: false,
-            position: Some(v1::LogPosition::default()),
-        }))
+        Err(Status::unimplemented("not scripted"))
     }
 
     async fn get_statement(
@@ -144,25 +121,12 @@ impl Stock for Gateway {
         &self,
         request: Request<v1::ListSiteSalesRequest>,
     ) -> Result<Response<Self::ListSiteSalesStream>, Status> {
-        let bearer = bearer(&request).map(str::to_owned);
-        let gateway = self.clone();
-        let pages = stream::iter(1..=2).then(move |page| {
-            let (gateway, bearer) = (gateway.clone(), bearer.clone());
-            async move {
-                gateway
-                    .act(format!("sales {page}"), bearer.as_deref())
-                    .await?;
-                let sale = v1::SiteSale {
-                    request_id: RequestId::from_bytes([page; 16])
-                        .expect("not nil")
-                        .to_string(),
-                    kind: v1::SaleKind::Paper.into(),
-                    sold_at: Some(prost_types::Timestamp::default()),
-                    ..v1::SiteSale::default()
-                };
-                Ok(v1::ListSiteSalesResponse { sales: vec![sale] })
-            }
+        self.authorize(bearer(&request))?;
+        let pages = self.pages("sales", |_| {
+            let mut sale = v1::SiteSale::default();
+            sale.set_kind(v1::SaleKind::Paper);
+            v1::ListSiteSalesResponse { sales: vec![sale] }
         });
-        Ok(Response::new(Box::pin(until_error(pages))))
+        Ok(Response::new(Box::pin(pages)))
     }
 }

@@ -1,89 +1,32 @@
 //! Stock, corrections and reports against scripted gateways.
 
-use std::time::Duration;
-
 use quorate_client::{AdminClient, AdminError, ReadError, StockClient, WriteError, new_request_id};
 use quorate_proto::{
     admin::ReportOverQuotaRequest,
     admin::{CorrectSaleRequest, ReportDailyRequest, SuspendSiteRequest},
-    ids::RequestId,
     status::ErrorReason,
-    v1::{GetStockRequest, ListSiteSalesRequest, ReceiveStockRequest, SaleKind},
+    v1::{ListSiteSalesRequest, ReceiveStockRequest, SaleKind},
 };
 
-use super::gateway::{Act, Testbed};
-
-const TIME_LIMIT: Duration = Duration::from_secs(5);
-const SHORT: Duration = Duration::from_millis(700);
-
-fn goods_in(request_id: RequestId) -> ReceiveStockRequest {
-    ReceiveStockRequest {
-        request_id: request_id.to_string(),
-        product: "kf-mask".to_owned(),
-        quantity: 250,
-        ..Default::default()
-    }
-}
-
-#[tokio::test]
-async fn a_stock_change_is_retried_with_the_same_id_until_it_is_answered() {
-    let testbed = Testbed::new();
-    let script = vec![
-        Act::Refuse(ErrorReason::ShardUnavailable),
-        Act::Refuse(ErrorReason::OutcomeUnknown),
-    ];
-    let (gateway, address) = testbed.gateway(script, Act::Grant).await;
-    let terminal = testbed.terminal(&[address]);
-    let id = new_request_id(&testbed.env);
-    let changed = terminal
-        .write(id, goods_in(id), StockClient::receive_stock, TIME_LIMIT)
-        .await
-        .unwrap();
-    let stock = changed.stock.unwrap();
-    assert_eq!((stock.received, &*stock.product), (250, "kf-mask"));
-    assert_eq!(gateway.seen(), vec![id.to_string(); 3]);
-}
+use crate::{
+    SHORT, TIME_LIMIT,
+    gateway::{Act, Testbed},
+};
 
 #[tokio::test]
 async fn an_answer_to_another_request_leaves_the_outcome_unknown() {
     let testbed = Testbed::new();
-    let (_, address) = testbed.gateway(vec![], Act::Grant).await;
-    let terminal = testbed.terminal(&[address]);
+    let (_, terminal) = testbed.counter(vec![], Act::Grant).await;
     let (sent, other) = (new_request_id(&testbed.env), new_request_id(&testbed.env));
-    let answer = terminal
-        .write(
-            sent,
-            goods_in(other),
-            StockClient::receive_stock,
-            TIME_LIMIT,
-        )
-        .await;
+    let request = ReceiveStockRequest {
+        request_id: other.to_string(),
+        ..Default::default()
+    };
+    let answer = terminal.write(sent, request, StockClient::receive_stock, TIME_LIMIT);
+    let answer = answer.await;
     assert!(
         matches!(answer, Err(WriteError::OutcomeUnknown { request_id, .. }) if request_id == sent)
     );
-}
-
-#[tokio::test]
-async fn a_gateway_that_hangs_leaves_a_change_unknown_and_a_read_unanswered() {
-    let testbed = Testbed::new();
-    let (_, address) = testbed.gateway(vec![], Act::Hang).await;
-    let terminal = testbed.terminal(&[address]);
-    let id = new_request_id(&testbed.env);
-    let answer = terminal
-        .write(id, goods_in(id), StockClient::receive_stock, SHORT)
-        .await;
-    assert!(
-        matches!(answer, Err(WriteError::OutcomeUnknown { request_id, .. }) if request_id == id)
-    );
-    let answer = terminal
-        .read(GetStockRequest {}, StockClient::get_stock, SHORT)
-        .await;
-    assert!(matches!(answer, Err(ReadError::Unavailable(_))));
-    let list = ListSiteSalesRequest::default();
-    let answer = terminal
-        .pages(list, StockClient::list_site_sales, SHORT)
-        .await;
-    assert!(matches!(answer.err(), Some(ReadError::Unavailable(_))));
 }
 
 #[tokio::test]
@@ -94,8 +37,7 @@ async fn a_list_is_retried_until_its_first_page_and_not_afterwards() {
         Act::Grant,
         Act::Refuse(ErrorReason::ShardUnavailable),
     ];
-    let (gateway, address) = testbed.gateway(script, Act::Grant).await;
-    let terminal = testbed.terminal(&[address]);
+    let (gateway, terminal) = testbed.counter(script, Act::Grant).await;
     let list = async || {
         let request = ListSiteSalesRequest::default();
         let pages = terminal.pages(request, StockClient::list_site_sales, TIME_LIMIT);

@@ -27,7 +27,7 @@ def to_remember(verdict: Verdict, program: ProgramSummary, in_ledger: Sequence[V
     """What `Customer.answer` keeps of a verdict. `in_ledger` has this terminal's sales, as the verdict has counted them."""
     kept = Verdict(decided_at=verdict.decided_at, holder_class=verdict.holder_class, members=verdict.members)
     kept.detail = verdict.detail
-    kept.allowances.extend(allowances_of(verdict))
+    kept.allowances.extend(verdict.allowances)
     own = {str(it.sale_id) for it in in_ledger}
     others = [it for it in verdict.purchases if it.request_id not in own]
     for it in kept.allowances:
@@ -50,26 +50,6 @@ def is_missing(visit: Visit, verdict: Verdict) -> bool:
     return is_in_window and all(it.request_id != str(visit.sale_id) for it in verdict.purchases)
 
 
-def allowances_of(verdict: Verdict) -> Sequence[Standing]:
-    """The allowances of a verdict. They are derived if release 1.0.0 has sent or stored it. Empty: it says nothing."""
-    if verdict.allowances or verdict.reason == ration.DENIAL_REASON_PROGRAM_CLOSED:
-        return verdict.allowances
-    derived = Verdict(allowances=verdict.standings).allowances
-    has_no_ration = verdict.holder_class and not any(it.limit.amount for it in derived)
-    if has_no_ration or verdict.detail == ration.DENIAL_DETAIL_CARD_NOT_VALID:
-        refusal = Standing(limit=Limit(amount="0"), allowed="0", remaining="0", window_start=verdict.decided_at)
-        refusal.window_end.seconds = verdict.decided_at.seconds + limits.REFUSAL_SECONDS
-        return [refusal]
-    if not derived and verdict.HasField("window_start"):
-        window = {"window_start": verdict.window_start, "window_end": verdict.window_end}
-        derived.add(limit=Limit(amount=str(verdict.limit)), remaining=str(verdict.remaining), tightest=True, **window)
-    for it in derived:
-        it.allowed = it.allowed or it.limit.amount
-        if it.tightest and not Fraction(it.remaining):
-            it.window_end.seconds = max(it.window_end.seconds, verdict.next_eligible_time.seconds)
-    return derived
-
-
 def bounds_of(
     customer: Customer, citizen: NationalId, program: ProgramSummary, period: RulePeriod | None, now: float
 ) -> list[Bound]:
@@ -81,7 +61,7 @@ def bounds_of(
     # The register may have changed since the card was printed.
     holder = answer if answer.holder_class else citizen if isinstance(citizen, Card) else None
     of_today = _limits_of(period, holder, citizen.birth_year) if period else ()
-    for it in allowances_of(answer):
+    for it in answer.allowances:
         if now * 1000 < it.window_end.ToMilliseconds():
             most = min(Fraction(it.remaining) + _used(program, it, taken_over), Fraction(it.allowed))
             # An allowance of a rolling window begins with a sale that the ledger has. A slip that it lacks may be older.
@@ -122,6 +102,7 @@ def _limits_of(period: RulePeriod, holder: Verdict | Card | None, year: int | No
         return [single, visit] if period.single_visit else [single]
     if holder is not None:
         return [it for it in period.limits if not it.limit.classes or holder.holder_class in it.limit.classes]
+    # Rules that release 1.0.0 has stored have no limits for an unknown holder.
     general = [it for it in period.limits if not (it.limit.classes or it.limit.per_member)]
     return period.unknown_holder_limits or (general if len(general) == len(period.limits) else [*general, single])
 

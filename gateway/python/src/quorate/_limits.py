@@ -91,7 +91,7 @@ FINISHED_KEPT_SECONDS = 35 * 86_400
 # How often a terminal that keeps any asks whether the cluster may have lost them.
 HISTORY_SECONDS = 120.0
 
-# How long a refusal holds if a gateway of release 1.0.0 has not said so: as long as the stored rules last.
+# How long a refusal holds that release 1.0.0 has stored without its end: as long as the stored rules last.
 REFUSAL_SECONDS = 14 * 86_400
 # A verdict lists the purchases of its window at least this far back, and at most so many.
 LISTED_SECONDS = 29 * 86_400

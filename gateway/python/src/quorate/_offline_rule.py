@@ -10,7 +10,7 @@ from decimal import Decimal
 from fractions import Fraction
 from math import floor
 
-from quorate._allowances import Bound, allowances_of, bounds_of, counted, covers, includes
+from quorate._allowances import Bound, bounds_of, counted, covers, includes
 from quorate._card import Card
 from quorate._errors import InvalidIdError, RefusedError
 from quorate._national_id import NationalId
@@ -48,7 +48,7 @@ def was_used_up(
     order: Order, program: ration.ProgramSummary, period: ration.RulePeriod | None, customer: Customer, at: float
 ) -> bool:
     """Whether a remembered customer had too little left at this time for lines that `decide` grants at a later one."""
-    if not (allowances_of(customer.answer) or any(it.lines for it in customer.visits)):
+    if not (customer.answer.allowances or any(it.lines for it in customer.visits)):
         return False
     is_lifted = _is_lifted(order, program)
     return any(
@@ -80,7 +80,7 @@ def _apply_ration(
     if period and (reason := _objection(order, period, counted(program, ration.Limit(), lines))):
         return replace(granted, reason=reason)
     # Without today's rule, an allowance that has ended still shows that the holder has a ration of its products.
-    known = [it.limit for it in bounds] if period else [it.limit for it in allowances_of(customer.answer)]
+    known = [it.limit for it in bounds] if period else [it.limit for it in customer.answer.allowances]
     is_covered = all(any(covers(program, it, line) for it in known) for line in lines)
     if is_refused or ((period or bounds) and not is_covered):
         return replace(granted, reason="OVER_LIMIT", detail="NOT_ENTITLED")

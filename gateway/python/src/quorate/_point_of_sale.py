@@ -35,7 +35,7 @@ from quorate._selling import Selling
 from quorate._settlements import SettlementEntry
 from quorate._terminal import Terminal
 from quorate._uploader import Uploader
-from quorate.v1.ration_pb2 import GetRulesResponse, OpenSessionResponse, RulePeriod, Verdict
+from quorate.v1.ration_pb2 import OpenSessionResponse, RulePeriod, Verdict
 
 Answer = TypeVar("Answer", bound=Decision)
 Result = TypeVar("Result", Sale, Decision, OpenSale)
@@ -405,14 +405,7 @@ class PointOfSale:
                 self._rules_paused_until = time.monotonic() + limits.RULES_PAUSE_SECONDS
 
     def _read_rules(self, program: str, timeout: float) -> None:
-        try:
-            rules = self.terminal.rules(program, timeout=timeout)
-        except RefusedError as error:
-            if error.reason != "UNIMPLEMENTED":
-                raise
-            # A gateway of an earlier release has no rules to give, and the stored ones may have been changed since.
-            rules = GetRulesResponse()
-        self._memory.note_rules(program, rules)
+        self._memory.note_rules(program, self.terminal.rules(program, timeout=timeout))
         self._rules_due_at[program] = time.monotonic() + limits.RULES_FRESH_SECONDS
 
     def _resolve(self, order: Order, unknown: OutcomeUnknownError) -> Sale:

@@ -9,7 +9,7 @@ from quorate.v1.slips_pb2 import Slip
 
 
 def write_lines(slip: Slip, lines: tuple[Line, ...]) -> None:
-    """`product` and `quantity` always describe the first line: a gateway of an earlier release would reject the slip for good."""
+    """`product` and `quantity` always describe the first line, as the contract requires."""
     slip.product, slip.quantity = lines[0].product, ceil(lines[0].quantity)
     del slip.lines[:]
     if needs_lines(lines):

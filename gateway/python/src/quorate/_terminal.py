@@ -179,7 +179,7 @@ class Terminal:
         return self._caller.read(lambda channel: RationStub(channel).ListSales, request, self._caller.call(timeout))
 
     def rules(self, program: str | None = None, *, timeout: float | None = None) -> ration.GetRulesResponse:
-        """The program's rules for this site, day by day. An older gateway refuses with the reason "UNIMPLEMENTED"."""
+        """The program's rules for this site, day by day."""
         request = ration.GetRulesRequest(program=self._ids.program(program))
         return self._caller.read(lambda channel: RationStub(channel).GetRules, request, self._caller.call(timeout))
 

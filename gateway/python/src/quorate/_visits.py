@@ -12,7 +12,7 @@ from uuid import UUID
 from quorate import _limits as limits
 from quorate._database import Database
 from quorate._quantity import Line, text
-from quorate.v1.ration_pb2 import RulePeriod, Verdict
+from quorate.v1.ration_pb2 import DENIAL_DETAIL_CARD_NOT_VALID, Limit, RulePeriod, Verdict
 
 _DAY_SECONDS = 86_400
 
@@ -58,7 +58,7 @@ class Visits:
         condition, values = "program = ? AND holder = ? AND kept_until > ?", (program, holder, now)
         with self._database.reading() as database:
             row = database.execute(f"SELECT verdict FROM allowances WHERE {condition}", values).fetchone()
-            return Customer(list(self._select(condition, *values)), Verdict.FromString(row[0] if row else b""))
+            return Customer(list(self._select(condition, *values)), _answer_in(row[0]) if row else Verdict())
 
     def keep(self, visit: Visit, until: float) -> None:
         """Keeps a sale at least for as long as the answer from which it is subtracted."""
@@ -124,6 +124,22 @@ def window_end(periods: Sequence[RulePeriod], at: float) -> float:
         for it in period.limits
     ]
     return end if (end := max(ends, default=at)) > at else at + limits.FINISHED_KEPT_SECONDS
+
+
+def _answer_in(stored: bytes) -> Verdict:
+    """Release 1.0.0 has stored answers without allowances. They get those that their other fields show."""
+    answer = Verdict.FromString(stored)
+    if answer.allowances:
+        return answer
+    has_no_ration = answer.holder_class and not any(standing.limit.amount for standing in answer.standings)
+    if has_no_ration or answer.detail == DENIAL_DETAIL_CARD_NOT_VALID:
+        refusal = answer.allowances.add(limit=Limit(amount="0"), allowed="0", remaining="0", window_start=answer.decided_at)
+        refusal.window_end.seconds = answer.decided_at.seconds + limits.REFUSAL_SECONDS
+        return answer
+    answer.allowances.extend(answer.standings)
+    for allowance in answer.allowances:
+        allowance.allowed = allowance.allowed or allowance.limit.amount
+    return answer
 
 
 def _encoded(lines: Sequence[Line]) -> str:

@@ -31,7 +31,7 @@ use quorate_proto::{
     national_id::IdFault,
     pepper::{PepperName, Peppers},
     program::Program,
-    register::statement::SchemeTag,
+    register::update::SchemeTag,
     sale::{Claims, Proxy, SaleSite},
     site::KeyId,
     status::{ErrorReason, to_status},

@@ -266,11 +266,7 @@ fn rejected(error: CommandError, request_id: Option<RequestId>) -> Status {
             request_id,
         ),
         CommandErrorKind::UnknownProgram => program_unknown(),
-        CommandErrorKind::UnknownProduct => wrong_field(
-            ErrorReason::InvalidField,
-            "product",
-            "there is no such product",
-        ),
+        CommandErrorKind::UnknownProduct => invalid("product", "there is no such product"),
         CommandErrorKind::UnknownException => {
             invalid("exception", "the program has no such exception")
         }
@@ -280,8 +276,7 @@ fn rejected(error: CommandError, request_id: Option<RequestId>) -> Status {
             "quantity",
             "the quantity is above the largest single sale of the rule in force",
         ),
-        CommandErrorKind::TooMany => wrong_field(
-            ErrorReason::InvalidField,
+        CommandErrorKind::TooMany => invalid(
             "site",
             "the site has as many devices or products as it may have",
         ),
@@ -303,15 +298,9 @@ fn with_request_id(
     message: &'static str,
     request_id: Option<RequestId>,
 ) -> Status {
-    match request_id {
-        Some(id) => to_status(
-            reason,
-            message,
-            &[(METADATA_REQUEST_ID, &id.to_string())],
-            None,
-        ),
-        None => to_status(reason, message, &[], None),
-    }
+    let id = request_id.map(|id| id.to_string());
+    let metadata = id.as_deref().map(|id| (METADATA_REQUEST_ID, id));
+    to_status(reason, message, metadata.as_slice(), None)
 }
 
 #[cfg(test)]

@@ -8,7 +8,6 @@ mod table;
 use std::{collections::BTreeMap, sync::LazyLock};
 
 use quorate_link::OperatorRole;
-use quorate_proto::ids::ClusterVersion;
 
 use crate::{admission::Kind, lockout::Purpose};
 
@@ -41,8 +40,6 @@ pub struct Method {
     pub callers: Callers,
     /// What it waits for a permit as. `None`: its handler applies a limit of its own.
     pub(crate) lane: Option<Kind>,
-    /// The cluster version that it needs, and the field that the error names.
-    pub since: Option<(ClusterVersion, &'static str)>,
     /// It reads much and can wait, so a busy gateway refuses it.
     pub is_report: bool,
     /// The client sends any number of messages, some of them later.
@@ -115,7 +112,6 @@ const fn method(name: &'static str, callers: Callers) -> Method {
         name,
         callers,
         lane: None,
-        since: None,
         is_report: false,
         takes_a_stream: false,
         needs_cluster: true,
@@ -147,15 +143,6 @@ const fn operators(
 impl Method {
     const fn lane(mut self, kind: Kind) -> Self {
         self.lane = Some(kind);
-        self
-    }
-
-    const fn since(self, version: ClusterVersion) -> Self {
-        self.since_for(version, "")
-    }
-
-    const fn since_for(mut self, version: ClusterVersion, field: &'static str) -> Self {
-        self.since = Some((version, field));
         self
     }
 

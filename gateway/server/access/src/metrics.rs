@@ -10,6 +10,10 @@ mod tally;
 
 use std::{collections::BTreeMap, time::Duration};
 
+pub use backups::LastBackup;
+pub(crate) use calls::CallEnd;
+use calls::Calls;
+pub use monitor::Monitor;
 use parking_lot::Mutex;
 use prometheus_client::{
     metrics::{counter::Counter, gauge::Gauge},
@@ -17,14 +21,9 @@ use prometheus_client::{
 };
 use quorate_link::{
     CertificateState,
-    monitoring::{Page, label},
+    monitoring::{Labels, Page, label},
 };
 use quorate_proto::{admin::GetAdmissionResponse, ids::NodeId, internal::CallTally, v1};
-
-pub use backups::LastBackup;
-pub(crate) use calls::CallEnd;
-use calls::Calls;
-pub use monitor::Monitor;
 use tally::{BySiteType, Tally};
 
 /// The metrics of a gateway that has just started, from which `docs/reference/metrics.md` is generated.
@@ -62,6 +61,15 @@ pub(crate) struct CallsBySystem(Mutex<BTreeMap<(String, &'static str), u64>>);
 impl CallsBySystem {
     pub(crate) fn count(&self, name: &str, result: &'static str) {
         *self.0.lock().entry((name.to_owned(), result)).or_default() += 1;
+    }
+
+    /// `system_label` is the label for the name of the system.
+    fn series(&self, system_label: &'static str) -> impl Iterator<Item = (Labels, u64)> {
+        let counts = self.0.lock().clone().into_iter();
+        counts.map(move |((name, result), count)| {
+            let labels = [label(system_label, name), label("result", result)];
+            (labels.concat(), count)
+        })
     }
 }
 
@@ -227,22 +235,16 @@ impl Metrics {
             "Look-ups of people that were refused, because the device had made too many without selling",
             self.lookups_refused.get(),
         );
-        let reads = self.holder_reads.0.lock().clone().into_iter();
         page.counters(
             "holder_reads_total",
             "Reads about one holder, by `reader` (the name of a connected system, or \"card page\") and `result`: admitted, \
              over_budget, or shed in favour of terminals",
-            reads.map(|((reader, result), count)| {
-                ([label("reader", reader), label("result", result)].concat(), count)
-            }),
+            self.holder_reads.series("reader"),
         );
-        let calls = self.portal_calls.0.lock().clone().into_iter();
         page.counters(
             "portal_calls_total",
             "Calls to register a holder or to get a card, by `portal` and `result`: admitted, over_budget, or shed in favour of terminals",
-            calls.map(|((portal, result), count)| {
-                ([label("portal", portal), label("result", result)].concat(), count)
-            }),
+            self.portal_calls.series("portal"),
         );
     }
 }

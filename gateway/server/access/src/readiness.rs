@@ -13,10 +13,9 @@ use std::{sync::Arc, time::Duration};
 use futures_util::future::{pending, select};
 use parking_lot::Mutex;
 use quorate_gateway_router::{dispatch::Dispatcher, nodes::Reached};
-use quorate_gateway_view::sites::Snapshot;
-use quorate_gateway_view::start::Start;
+use quorate_gateway_view::{sites::Snapshot, start::Start, versions::OLDEST};
 use quorate_link::Env;
-use quorate_proto::{pepper::PepperName, shard_map::ShardInfo};
+use quorate_proto::{ids::ClusterVersion, pepper::PepperName, shard_map::ShardInfo};
 use tokio::sync::watch;
 
 use crate::{auth::Auth, limits};
@@ -30,6 +29,12 @@ pub enum NotReady {
          and `quorate open` founds the very first"
     )]
     NoView,
+    /// Its seeds run a cluster of this version, which is too old.
+    #[error(
+        "the cluster is at version {0}, and this gateway needs version {OLDEST} or later: run `quorate admin upgrade finish` with nodes \
+         and a gateway of 1.2.0, or migrate the nodes as docs/operating/upgrading.md describes"
+    )]
+    OutdatedCluster(ClusterVersion),
     /// It lacks this pepper.
     #[error(
         "it lacks the cluster's pepper {0} and would not find what people have bought: an operator must give it the file \
@@ -201,7 +206,10 @@ impl Readiness {
     ) -> State {
         let (nodes, reached) = (&shards.nodes, shards.nodes.reached());
         *self.reached.lock() = reached;
-        let map = shards.directory.view().ok_or(NotReady::NoView)?;
+        let no_view = nodes
+            .outdated_cluster()
+            .map_or(NotReady::NoView, NotReady::OutdatedCluster);
+        let map = shards.directory.view().ok_or(no_view)?;
         let Some(auth) = auth else {
             return Ok(());
         };

@@ -7,7 +7,6 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
 use quorate_gateway_router::dispatch::Dispatcher;
-use quorate_gateway_view::versions::Feature;
 use quorate_link::{Env, limits::EXPIRY_WARNING, rotation::Certificates, tls::PeerInfo};
 use quorate_proto::{cluster::SettingChange, time::LocalDay};
 
@@ -30,8 +29,7 @@ pub async fn follow(
         let is_ahead = status.missing_change.is_empty() && history.mark() != from;
         activity.note_trust(status, auth.keys().files().into());
 
-        let can_remember = map.is_some_and(|map| Feature::TrustHistory.is_on(&map));
-        if let Some(to) = history.mark().filter(|_| is_ahead && can_remember) {
+        if let Some(to) = history.mark().filter(|_| is_ahead && map.is_some()) {
             let change = SettingChange::AdvanceTrust { from, to };
             let _repeated_if_it_fails = shards.nodes.propose(&change, limits::TRUST_INTERVAL).await;
         }

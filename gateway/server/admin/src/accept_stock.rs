@@ -1,22 +1,22 @@
 //! Accepts a difference between the stock of a site and the holders' records.
 
-use std::time::Duration;
-
 use data_encoding::HEXLOWER;
 use quorate_gateway_access::errors;
 use quorate_gateway_api::{parse, service::Shared};
 use quorate_gateway_view::directory::Target;
 use quorate_proto::{
-    admin::AcceptStockRequest,
-    command::GatewayCommand,
+    admin::{AcceptStockRequest, AcceptStockResponse},
+    command::CommandBody,
     ids::{ProductId, SiteKey},
     limits::CORRECTION_TEXT_BYTES_MAX,
     stock::{AcceptStock, StockOffset},
 };
 use tonic::Status;
 
+use crate::Unrecorded;
+
 /// For the audit log.
-pub(super) fn describe(request: &AcceptStockRequest) -> String {
+fn describe(request: &AcceptStockRequest) -> String {
     let offset = request.offset.clone().unwrap_or_default();
     format!(
         "{} at site {}{}, sold {:+} and undone {:+}: {}",
@@ -32,8 +32,10 @@ pub(super) fn describe(request: &AcceptStockRequest) -> String {
 pub(super) async fn accept(
     shared: &Shared,
     request: AcceptStockRequest,
-    deadline: Duration,
-) -> Result<(), Status> {
+    call: Unrecorded,
+) -> Result<AcceptStockResponse, Status> {
+    let admitted = call.record(shared, &describe(&request)).await?;
+    let deadline = admitted.deadline;
     let map = shared.shard_map(deadline).await?;
     parse::required_line("reason", &request.reason, CORRECTION_TEXT_BYTES_MAX)?;
     let offset = request.offset.unwrap_or_default();
@@ -50,7 +52,7 @@ pub(super) async fn accept(
     let product = offset.product.parse().ok().filter(is_known);
     let product = product.ok_or_else(|| errors::invalid("product", "there is no such product"))?;
     let offset = StockOffset::new(offset.sold, offset.voided);
-    let command = GatewayCommand::AcceptStock(AcceptStock::new(site, product, offset));
+    let command = CommandBody::AcceptStock(AcceptStock::new(site, product, offset));
     let written = shared.write::<()>(Target::Position(site.position()), command, None, deadline);
-    written.await.map(drop)
+    written.await.map(|_| AcceptStockResponse {})
 }

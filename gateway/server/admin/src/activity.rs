@@ -6,40 +6,40 @@
 use std::{collections::BTreeMap, pin::pin, time::Duration};
 
 use futures_util::{
-    StreamExt as _,
+    StreamExt as _, TryStreamExt as _,
     future::{join, join_all},
     stream,
 };
-use jiff::Timestamp;
 use quorate_gateway_access::errors;
 use quorate_gateway_api::service::Shared;
 use quorate_gateway_view::sites::{Scale, Scales};
 use quorate_proto::{
     activity::step_start_ms,
     admin::{
-        ActivityStep, GetActivityRequest, GetActivityResponse, ListQuietTillsRequest,
-        ListQuietTillsResponse, ProgramToday, QuietTill,
+        ActivityStep, GetActivityRequest, GetActivityResponse, GetAdmissionRequest,
+        GetAdmissionResponse, ListQuietTillsRequest, ListQuietTillsResponse, ProgramToday,
+        QuietTill,
     },
     counts::{DayCounts, DayKey},
     ids::{ProgramId, ShardId, SiteCode},
     internal::{ActivityRequest, ActivityResponse, CallStep, CallTally, TillContact},
-    limits::{ACTIVITY_KEPT, ACTIVITY_STEP_MS, PAGE_ROWS_MAX, QUIET_TILLS_LISTED_MAX},
+    limits::{ACTIVITY_KEPT, ACTIVITY_STEP_MS, QUIET_TILLS_LISTED_MAX},
     program::Program,
-    query::{Page, PageRequest, Query},
+    query::Query,
     shard_map::ShardMap,
     time::{date_number, timestamp},
 };
 use tonic::Status;
 
 use super::status::time_for_nodes;
-use crate::limits;
+use crate::{Admitted, Unrecorded, limits, pages, register, shard_ids};
 
 pub(super) async fn get(
     shared: &Shared,
-    map: &ShardMap,
-    request: &GetActivityRequest,
-    deadline: Duration,
+    request: GetActivityRequest,
+    admitted: Admitted,
 ) -> Result<GetActivityResponse, Status> {
+    let map = &*shared.shard_map(admitted.deadline).await?;
     let span_seconds = or_default(request.span_seconds, limits::ACTIVITY_SPAN_SECONDS_DEFAULT);
     if u64::from(span_seconds) > ACTIVITY_KEPT.as_secs() {
         let why = format!("calls are kept for {} seconds", ACTIVITY_KEPT.as_secs());
@@ -54,7 +54,7 @@ pub(super) async fn get(
         quiet_after_seconds: quiet_after(request.quiet_after_seconds),
         tills_max: 0,
     };
-    let time_limit = time_for_nodes(shared.env(), deadline);
+    let time_limit = time_for_nodes(shared.env(), admitted.deadline);
     let until = shared.env().monotonic() + time_limit;
     let programs = map.programs().iter();
     let today = programs.map(|program| today(shared, map, program, until));
@@ -73,10 +73,12 @@ pub(super) async fn get(
 
 pub(super) async fn quiet_tills(
     shared: &Shared,
-    map: &ShardMap,
-    request: &ListQuietTillsRequest,
-    deadline: Duration,
-) -> ListQuietTillsResponse {
+    request: ListQuietTillsRequest,
+    call: Unrecorded,
+) -> Result<ListQuietTillsResponse, Status> {
+    let admitted = call.record(shared, "all sites").await?;
+    let deadline = admitted.deadline;
+    let map = &*shared.shard_map(deadline).await?;
     let asked = ActivityRequest {
         quiet_after_seconds: quiet_after(request.quiet_after_seconds),
         tills_max: QUIET_TILLS_LISTED_MAX,
@@ -98,10 +100,10 @@ pub(super) async fn quiet_tills(
             quiet_seconds: contact.quiet_seconds,
         }
     };
-    ListQuietTillsResponse {
+    Ok(ListQuietTillsResponse {
         tills: answer.quiet_tills.into_iter().map(with_site).collect(),
         counts: answer.tills,
-    }
+    })
 }
 
 fn quiet_after(seconds: u32) -> u32 {
@@ -139,12 +141,7 @@ fn fullest<'a>(steps: impl Iterator<Item = &'a CallStep>) -> Vec<ActivityStep> {
     let message = |step: &CallStep| ActivityStep {
         start: Some(timestamp(step.start_ms)),
         observed_ms: step.observed_ms,
-        calls: Some(
-            step.calls
-                .as_ref()
-                .map(CallTally::counts)
-                .unwrap_or_default(),
-        ),
+        calls: Some(step.calls.as_ref().map_or_default(CallTally::counts)),
     };
     by_start.into_values().map(message).collect()
 }
@@ -161,15 +158,13 @@ async fn today(
     program: &Program,
     deadline: Duration,
 ) -> ProgramToday {
-    let now = Timestamp::from_millisecond(shared.snapshot.now_ms()).unwrap_or_default();
-    let date = program.zone().to_datetime(now).date();
+    let date = register::day(program, shared.snapshot.now_ms());
     let mut today = ProgramToday {
         program: program.id().to_string(),
         date: date.to_string(),
         ..ProgramToday::default()
     };
-    let shards: Vec<ShardId> = map.shards().iter().map(|info| info.shard).collect();
-    let mut counted = stream::iter(shards)
+    let mut counted = stream::iter(shard_ids(map))
         .map(|shard| day_at(shared, shard, program.id(), date_number(date), deadline))
         .buffer_unordered(limits::REPORT_SHARDS_AT_ONCE);
     while let Some(counts) = counted.next().await {
@@ -210,26 +205,26 @@ async fn day_at(
     date: u32,
     deadline: Duration,
 ) -> Option<DayCounts> {
-    let (mut sum, mut after) = (DayCounts::default(), Vec::new());
-    loop {
+    let pages = pages::all(|page| async move {
         let query = Query::Daily {
             program,
             first_date: date,
             last_date: date,
-            page: PageRequest {
-                after,
-                rows_max: PAGE_ROWS_MAX,
-            },
+            page,
         };
-        let answered = shared
-            .shards
-            .read_any_replica(shard, &query, deadline)
-            .await;
-        let page: Page<(DayKey, DayCounts)> = answered.ok()?.answer;
-        page.rows.iter().for_each(|(_, counts)| sum.add(counts));
-        if page.next.is_empty() {
-            return Some(sum);
-        }
-        after = page.next;
-    }
+        let read = shared.shards.read_any_replica(shard, &query, deadline);
+        read.await.map(|page| page.answer)
+    });
+    let rows: Vec<(DayKey, DayCounts)> = pages.try_concat().await.ok()?;
+    let mut sum = DayCounts::default();
+    rows.iter().for_each(|(_, counts)| sum.add(counts));
+    Some(sum)
+}
+
+pub(super) async fn admission(
+    shared: &Shared,
+    _: GetAdmissionRequest,
+    _: Admitted,
+) -> Result<GetAdmissionResponse, Status> {
+    Ok(shared.activity.completed(shared.admission.counts()))
 }

@@ -1,11 +1,12 @@
 //! Admits an operator's call by its row in the table of methods, and adds it to the audit log.
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
 use quorate_gateway_access::{
     admission::{self, Call, OperatorPlace},
+    auth::Person,
     errors,
-    methods::{Callers, Method, actions::REFUSED},
+    methods::{Callers, actions::REFUSED},
 };
 use quorate_gateway_api::{
     parse::{
@@ -15,14 +16,12 @@ use quorate_gateway_api::{
     service::Shared,
 };
 use quorate_gateway_view::directory::Target;
-use quorate_gateway_view::versions::Feature;
 use quorate_link::{ClearId, Operator, OperatorRole, Staff};
 use quorate_proto::{
     actor,
     audit::{OperatorAction, POSITION},
-    command::GatewayCommand,
+    command::CommandBody,
     deferred::DeferredWrite,
-    shard_map::ShardMap,
 };
 use tonic::{Request, Status};
 
@@ -82,7 +81,7 @@ impl Admitted {
             "refused: the operator has no role for this"
         );
         let refusal = OperatorAction::new(&self.operator, REFUSED, action);
-        let command = GatewayCommand::RecordAction(refusal);
+        let command = CommandBody::RecordAction(refusal);
         let written = shared.write::<()>(Target::Position(POSITION), command, None, self.deadline);
         written.await.map(drop)
     }
@@ -92,16 +91,24 @@ impl Admitted {
 pub(crate) struct Unrecorded {
     pub(crate) admitted: Admitted,
     action: &'static str,
-    method: &'static Method,
 }
 
 impl Unrecorded {
+    /// The holder whom the call is about.
+    pub(crate) async fn person(
+        &self,
+        shared: &Shared,
+        id: Option<ClearId>,
+        program: &str,
+    ) -> Result<Person, Status> {
+        shared.person(id, program, self.admitted.deadline).await
+    }
+
     /// Adds the call to the audit log. `subject` is the site, person or program, and the operator's reason.
     pub(crate) async fn record(self, shared: &Shared, subject: &str) -> Result<Admitted, Status> {
         self.admitted
             .record_as(shared, self.action, subject)
             .await?;
-        self.check_version(shared).await?;
         Ok(self.admitted)
     }
 
@@ -124,16 +131,7 @@ impl Unrecorded {
             ),
             Err(status) => return Err(status),
         }
-        self.check_version(shared).await?;
         Ok(self.admitted)
-    }
-
-    /// Refuses the call if its method needs a later cluster version. Recording it does that too, so only a handler that needs the
-    /// version earlier, or records nothing, has to call this.
-    pub(crate) async fn check_version(&self, shared: &Shared) -> Result<(), Status> {
-        shared
-            .check_version(self.method, self.admitted.deadline)
-            .await
     }
 }
 
@@ -162,42 +160,14 @@ impl AdminService {
         if method.is_report {
             shared.admission.ensure_not_busy()?;
         }
-        Ok(Unrecorded {
-            admitted,
-            action,
-            method,
-        })
+        Ok(Unrecorded { admitted, action })
     }
 
     /// Admits any operator to a call that shows no sales and changes nothing.
-    pub(crate) async fn admit_reader<T>(&self, request: &Request<T>) -> Result<Admitted, Status> {
+    pub(crate) fn admit_reader<T>(&self, request: &Request<T>) -> Result<Admitted, Status> {
         let method = Call::of(request).method;
         assert_eq!(method.callers, Callers::AnyOperator, "{method:?}");
-        let admitted = self.take_permit(request, self.shared.auth.operator(request)?)?;
-        self.shared.check_version(method, admitted.deadline).await?;
-        Ok(admitted)
-    }
-
-    /// As [`Self::admit_reader`], and waits for the shard map.
-    pub(crate) async fn admit_to_map<T: Sync>(
-        &self,
-        request: &Request<T>,
-    ) -> Result<(Admitted, Arc<ShardMap>), Status> {
-        let admitted = self.admit_reader(request).await?;
-        let map = self.shared.shard_map(admitted.deadline).await?;
-        Ok((admitted, map))
-    }
-
-    /// Admits a call and adds it to the audit log under its `subject`. Returns the message only after both have succeeded.
-    pub(crate) async fn audited<T>(
-        &self,
-        request: Request<T>,
-        subject: impl FnOnce(&T) -> String,
-    ) -> Result<(T, Admitted), Status> {
-        let call = self.admit(&request).await?;
-        let message = request.into_inner();
-        let admitted = call.record(&self.shared, &subject(&message)).await?;
-        Ok((message, admitted))
+        self.take_permit(request, self.shared.auth.operator(request)?)
     }
 
     /// Admits a call about a holder, and keeps IDs out of its texts.
@@ -210,18 +180,6 @@ impl AdminService {
         let map = self.shared.shard_map(call.admitted.deadline).await?;
         free_text::screen_about(request.get_mut(), holder, &self.shared.auth, &map)?;
         Ok(call)
-    }
-
-    /// Admits any operator to a verification, unless the shards are still being filled.
-    pub(crate) async fn admit_verification<T: Sync>(
-        &self,
-        request: &Request<T>,
-    ) -> Result<Admitted, Status> {
-        let (admitted, map) = self.admit_to_map(request).await?;
-        if map.view().is_being_restored() {
-            return Err(errors::being_restored(self.shared.env()));
-        }
-        Ok(admitted)
     }
 
     /// Until a restore begins, those who run the cluster may also decide to fill it by hand.
@@ -239,13 +197,11 @@ impl AdminService {
 
     fn take_permit<T>(&self, request: &Request<T>, operator: Operator) -> Result<Admitted, Status> {
         let admission = &self.shared.admission;
-        let map = self.shared.shards.directory.view();
-        let has_accounts = map.is_some_and(|it| Feature::StaffAccounts.is_on(&it));
         let account = Staff::stated_in(request).ok().and_then(|it| it?.account());
         Ok(Admitted {
             actor: match account {
-                Some(account) if has_accounts => actor::with_account(&operator.name, &account),
-                _ => operator.name.clone(),
+                Some(account) => actor::with_account(&operator.name, &account),
+                None => operator.name.clone(),
             },
             _permit: admission.admit_operator(&operator.name)?,
             is_registrar: operator.roles.contains(&OperatorRole::Registrar),

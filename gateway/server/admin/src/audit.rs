@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use futures_util::{Stream, stream::try_unfold};
+use futures_util::{StreamExt as _, stream::try_unfold};
 use quorate_gateway_access::methods::actions;
 use quorate_gateway_api::service::Shared;
 use quorate_gateway_router::dispatch::Answered;
 use quorate_gateway_view::directory::Target;
+use quorate_link::ClearId;
 use quorate_proto::{
-    admin::{self, ListAuditResponse},
+    admin::{self, ListAuditRequest, ListAuditResponse},
     audit::{AuditEntry, ERASED, OperatorAction, POSITION},
     ids::PepperEpoch,
     limits::PAGE_ROWS_MAX,
@@ -16,7 +17,7 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use crate::Admitted;
+use crate::{Admitted, Responses, Unrecorded};
 
 /// The actions on tables of holders.
 const ON_TABLES: [&str; 5] = [
@@ -37,38 +38,41 @@ struct Search {
     comparable_from: u64,
 }
 
-/// Entries after this number, page by page; only those about `person`, if their pseudonyms are given.
+/// The entries after a number, page by page; only those about a person, if the request has an ID.
 pub(super) async fn list(
-    shared: Arc<Shared>,
-    admitted: Admitted,
-    after: u64,
-    person: Option<Vec<String>>,
-) -> Result<impl Stream<Item = Result<ListAuditResponse, Status>> + Send + 'static, Status> {
+    shared: &Arc<Shared>,
+    id: Option<ClearId>,
+    request: ListAuditRequest,
+    call: Unrecorded,
+) -> Result<Responses<ListAuditResponse>, Status> {
+    let person = id.map(|id| shared.auth.pseudonyms(id)).transpose()?;
+    let about = person.iter().flatten().last();
+    let admitted = call
+        .record(shared, about.map_or("all entries", String::as_str))
+        .await?;
     let search = match person {
         Some(pseudonyms) => Some(Search {
             pseudonyms,
-            comparable_from: comparable_from(&shared, &admitted).await?,
+            comparable_from: comparable_from(shared, &admitted).await?,
         }),
         None => None,
     };
-    let start = (shared, admitted, after, search);
-    Ok(try_unfold(
-        start,
-        |(shared, admitted, after, search)| async move {
-            let page = page(&shared, &admitted, after).await?;
-            let Some(last) = page.last().map(|entry| entry.number) else {
-                return Ok(None);
-            };
-            let mut response = ListAuditResponse::default();
-            for found in page {
-                match &search {
-                    Some(search) => search.sort(found, &mut response),
-                    None => response.entries.push(entry(found)),
-                }
+    let start = (shared.clone(), admitted, request.after, search);
+    let pages = try_unfold(start, |(shared, admitted, after, search)| async move {
+        let page = page(&shared, &admitted, after).await?;
+        let Some(last) = page.last().map(|entry| entry.number) else {
+            return Ok(None);
+        };
+        let mut response = ListAuditResponse::default();
+        for found in page {
+            match &search {
+                Some(search) => search.sort(found, &mut response),
+                None => response.entries.push(entry(found)),
             }
-            Ok(Some((response, (shared, admitted, last, search))))
-        },
-    ))
+        }
+        Ok(Some((response, (shared, admitted, last, search))))
+    });
+    Ok(pages.boxed())
 }
 
 impl Search {

@@ -1,17 +1,18 @@
 //! Finds paper sales that await confirmation, without the IDs of their people.
 
-use std::time::Duration;
+use std::{pin::pin, time::Duration};
 
+use futures_util::{TryFutureExt as _, TryStreamExt as _};
 use quorate_gateway_access::errors;
 use quorate_gateway_api::service::Shared;
-use quorate_gateway_router::dispatch::Answered;
 use quorate_proto::{
     command::RecordSlip,
-    limits::PAGE_ROWS_MAX,
-    query::{Page, PageRequest, Query},
+    query::{Page, Query},
     shard_map::ShardMap,
 };
 use tonic::Status;
+
+use crate::pages;
 
 /// The wanted slips of all shards. It ends early once it has more than one: no caller needs more.
 pub(super) async fn find(
@@ -22,18 +23,14 @@ pub(super) async fn find(
 ) -> Result<Vec<RecordSlip>, Status> {
     let mut found = Vec::new();
     for info in map.shards() {
-        let mut next = Some(Vec::new());
-        while let Some(after) = next {
-            let query = Query::AwaitedSlips(PageRequest {
-                after,
-                rows_max: PAGE_ROWS_MAX,
-            });
-            let page: Answered<Page<RecordSlip>> = shared.read(info.shard, query, deadline).await?;
-            found.extend(page.answer.rows.into_iter().filter(&is_wanted));
+        let read =
+            |page| shared.read::<Page<RecordSlip>>(info.shard, Query::AwaitedSlips(page), deadline);
+        let mut pages = pin!(pages::all(|page| read(page).map_ok(|page| page.answer)));
+        while let Some(slips) = pages.try_next().await? {
+            found.extend(slips.into_iter().filter(&is_wanted));
             if found.len() > 1 {
                 return Ok(found);
             }
-            next = Some(page.answer.next).filter(|next| !next.is_empty());
         }
     }
     // A shard that was split off meanwhile has not been asked.

@@ -3,10 +3,10 @@
 //! Each shard is copied at one log entry, from a replica that has everything that was committed when its turn came.
 //! Followers go first, because leaders have more to do.
 
-use std::{collections::BTreeSet, future::ready, sync::Arc, time::Duration};
+use std::{future::ready, sync::Arc, time::Duration};
 
 use futures_util::{
-    Stream, StreamExt as _, TryStreamExt as _,
+    StreamExt as _, TryStreamExt as _,
     stream::{self, BoxStream},
 };
 use quorate_gateway_access::{admission, errors};
@@ -14,67 +14,50 @@ use quorate_gateway_api::service::Shared;
 use quorate_gateway_router::{dispatch::Answered, nodes::NodeCallError};
 use quorate_proto::{
     admin::{
-        CopyShardsRequest, CopyShardsResponse, RestoreBackupRequest, RestoreBackupResponse,
+        CopyShardsRequest, CopyShardsResponse, ListKeysRequest, ListKeysResponse,
+        RecordBackupRequest, RecordBackupResponse, RestoreBackupRequest, RestoreBackupResponse,
         RestoreStart, ShardRow, restore_backup_request::Step,
     },
     backup::{BackupId, ClusterSettings, Restore},
     cluster::SettingChange,
-    command::GatewayCommand,
+    command::CommandBody,
     encoding::{self, DecodeError},
     ids::{NodeId, ShardId},
     internal::SnapshotFrame,
     query::Query,
-    shard_map::ShardMap,
 };
 use tonic::{Status, Streaming};
 
-use super::{Admitted, pepper, program};
-use crate::limits;
-
-type Copied = BoxStream<'static, Result<CopyShardsResponse, Status>>;
+use super::{Admitted, pepper, settings};
+use crate::{Responses, Unrecorded, limits};
 
 /// The rows of these shards, one shard after the other, and then the settings of the cluster.
 pub(super) async fn copy(
-    shared: Arc<Shared>,
+    shared: &Arc<Shared>,
     request: CopyShardsRequest,
-    admitted: Admitted,
-) -> Result<impl Stream<Item = Result<CopyShardsResponse, Status>> + Send + 'static, Status> {
-    let map = shared.shard_map(step_deadline(&shared)).await?;
-    let standalone = is_standalone(&request, &map);
-    let last = {
-        let shared = shared.clone();
-        async move {
-            // The call counts among those of operators until its end.
-            let _admitted = admitted;
-            settings(&shared, standalone).await
-        }
-    };
-    Ok(stream::iter(request.shards)
-        .then(move |shard| copy_shard(shared.clone(), ShardId(shard), standalone))
-        .try_flatten()
-        .chain(stream::once(last)))
-}
-
-/// Whether the copy is a whole backup on which no log will be replayed.
-///
-/// Release 0.2.0 asks for all shards in one call, and refuses every field that it does not know, so such a copy avoids later fields
-/// where a restore loses nothing by it. Later releases divide the shards among one call for each node, and must go on doing so:
-/// their archivers replay the log on a copy, and need it exactly as it is stored.
-fn is_standalone(request: &CopyShardsRequest, map: &ShardMap) -> bool {
-    let all: BTreeSet<u32> = map.shards().iter().map(|it| it.shard.get()).collect();
-    let asked: BTreeSet<u32> = request.shards.iter().copied().collect();
-    let can_be_divided = all.len() > 1 && map.nodes().len() > 1;
-    can_be_divided && asked == all
-}
-
-async fn settings(shared: &Shared, standalone: bool) -> Result<CopyShardsResponse, Status> {
-    let map = shared.shard_map(step_deadline(shared)).await?;
-    let mut settings = ClusterSettings::from(map.view());
-    if standalone && let Some(default) = settings.chosen_default.take() {
-        settings.put_first(default);
+    call: Unrecorded,
+) -> Result<Responses<CopyShardsResponse>, Status> {
+    if shared.is_being_restored() {
+        let why = "a backup is being restored into this cluster: complete the restore first";
+        return Err(errors::invalid("shards", why));
     }
+    let subject = format!("{} shards, for a backup", request.shards.len());
+    let admitted = call.record(shared, &subject).await?;
+    let (shared, for_settings) = (shared.clone(), shared.clone());
+    let last = async move {
+        // The call counts among those of operators until its end.
+        let _admitted = admitted;
+        settings(&for_settings).await
+    };
+    let copies =
+        stream::iter(request.shards).then(move |shard| copy_shard(shared.clone(), ShardId(shard)));
+    Ok(copies.try_flatten().chain(stream::once(last)).boxed())
+}
+
+async fn settings(shared: &Shared) -> Result<CopyShardsResponse, Status> {
+    let map = shared.shard_map(step_deadline(shared)).await?;
     Ok(CopyShardsResponse {
-        settings: encoding::encode(&settings).into(),
+        settings: encoding::encode(&ClusterSettings::from(map.view())).into(),
         ..CopyShardsResponse::default()
     })
 }
@@ -82,8 +65,7 @@ async fn settings(shared: &Shared, standalone: bool) -> Result<CopyShardsRespons
 async fn copy_shard(
     shared: Arc<Shared>,
     shard: ShardId,
-    standalone: bool,
-) -> Result<Copied, Status> {
+) -> Result<Responses<CopyShardsResponse>, Status> {
     let deadline = step_deadline(&shared);
     let now: Answered<()> = shared.read(shard, Query::LogPosition, deadline).await?;
     let map = shared.shard_map(deadline).await?;
@@ -95,11 +77,7 @@ async fn copy_shard(
     let mut why = "it has no replica".to_owned();
     for node in nodes {
         let log_index = now.position.log_index;
-        let opened = shared
-            .shards
-            .nodes
-            .copy_shard(node, shard, log_index, standalone)
-            .await;
+        let opened = shared.shards.nodes.copy_shard(node, shard, log_index).await;
         match opened {
             Ok(frames) => return Ok(responses(shared, shard, frames)),
             Err(error) => why = format!("node {node}: {error}"),
@@ -113,7 +91,7 @@ fn responses(
     shared: Arc<Shared>,
     shard: ShardId,
     frames: BoxStream<'static, Result<SnapshotFrame, NodeCallError>>,
-) -> Copied {
+) -> Responses<CopyShardsResponse> {
     stream::try_unfold(Some(frames), move |frames| {
         let shared = shared.clone();
         async move {
@@ -124,16 +102,10 @@ fn responses(
                 .env()
                 .timeout(limits::COPY_SILENCE_MAX, frames.next());
             let frame = match next.await {
-                Ok(Some(Ok(frame))) => frame,
-                Ok(Some(Err(error))) => {
-                    let why = error.to_string();
-                    return Err(errors::not_copied(shard, &why, shared.env()));
-                }
-                Ok(None) | Err(_) => {
-                    let why = "the node has stopped sending";
-                    return Err(errors::not_copied(shard, why, shared.env()));
-                }
+                Ok(Some(frame)) => frame.map_err(|error| error.to_string()),
+                Ok(None) | Err(_) => Err("the node has stopped sending".to_owned()),
             };
+            let frame = frame.map_err(|why| errors::not_copied(shard, &why, shared.env()))?;
             let is_last = frame.rows_total.is_some();
             let rows = frame.rows.into_iter().map(|row| ShardRow {
                 key: row.key,
@@ -151,19 +123,8 @@ fn responses(
     .boxed()
 }
 
-/// The first message of a restore, which identifies the backup.
-pub(super) async fn start(
-    steps: &mut Streaming<RestoreBackupRequest>,
-) -> Result<RestoreStart, Status> {
-    let first = steps.message().await.map_err(admission::with_reason)?;
-    match first.and_then(|first| first.step) {
-        Some(Step::Start(start)) => Ok(start),
-        _ => Err(errors::invalid("start", "a restore begins with its start")),
-    }
-}
-
 /// Tells the whole cluster that it is being filled from this backup. Refuses one that these gateways could not use.
-pub(super) async fn begin(
+async fn begin(
     shared: &Shared,
     start: &RestoreStart,
     admitted: &Admitted,
@@ -175,18 +136,24 @@ pub(super) async fn begin(
     let backup = backup.map_err(|_| errors::invalid("backup_id", "has 16 bytes"))?;
     let backup = BackupId::new(backup);
     let change = SettingChange::BeginRestore { backup };
-    program::propose(shared, &change, "backup_id", admitted.deadline).await?;
+    settings::propose(shared, &change, "backup_id", admitted.deadline).await?;
     Ok(backup)
 }
 
 /// Takes the steps of a restore, several at once, and answers them in order. The first answer is that to the start.
-pub(super) fn restore(
-    shared: Arc<Shared>,
-    steps: Streaming<RestoreBackupRequest>,
-    admitted: Admitted,
-    backup: BackupId,
-) -> impl Stream<Item = Result<RestoreBackupResponse, Status>> + Send + 'static {
-    let taken = steps
+pub(super) async fn restore(
+    shared: &Arc<Shared>,
+    mut request: Streaming<RestoreBackupRequest>,
+    call: Unrecorded,
+) -> Result<Responses<RestoreBackupResponse>, Status> {
+    let first = request.message().await.map_err(admission::with_reason)?;
+    let Some(Step::Start(start)) = first.and_then(|first| first.step) else {
+        return Err(errors::invalid("start", "a restore begins with its start"));
+    };
+    let subject = format!("backup {}", start.backup);
+    let admitted = call.record(shared, &subject).await?;
+    let (backup, shared) = (begin(shared, &start, &admitted).await?, shared.clone());
+    let taken = request
         .map(move |step| {
             // The call counts among those of operators until its end.
             let _admitted = &admitted;
@@ -198,7 +165,8 @@ pub(super) fn restore(
             }
         })
         .buffered(limits::RESTORE_STEPS_AT_ONCE);
-    stream::once(ready(Ok(RestoreBackupResponse {}))).chain(taken)
+    let started = stream::once(ready(Ok(RestoreBackupResponse {})));
+    Ok(started.chain(taken).boxed())
 }
 
 async fn take(shared: &Shared, step: Option<Step>, backup: BackupId) -> Result<(), Status> {
@@ -208,7 +176,7 @@ async fn take(shared: &Shared, step: Option<Step>, backup: BackupId) -> Result<(
         Some(Step::Shard(part)) => {
             let step: Restore =
                 encoding::decode("step", &part.step).map_err(malformed("shard.step"))?;
-            let (shard, command) = (ShardId(part.shard), GatewayCommand::Restore(step));
+            let (shard, command) = (ShardId(part.shard), CommandBody::Restore(step));
             let _: Answered<()> = shared
                 .write(shard, command, None, step_deadline(shared))
                 .await?;
@@ -217,7 +185,7 @@ async fn take(shared: &Shared, step: Option<Step>, backup: BackupId) -> Result<(
         Some(Step::Settings(bytes)) => {
             let settings = encoding::decode("settings", &bytes).map_err(malformed("settings"))?;
             let change = SettingChange::FinishRestore { backup, settings };
-            program::propose(shared, &change, "settings", step_deadline(shared)).await?;
+            settings::propose(shared, &change, "settings", step_deadline(shared)).await?;
             Ok(())
         }
         Some(Step::Start(_)) => Err(errors::invalid("start", "a restore is started only once")),
@@ -228,4 +196,25 @@ async fn take(shared: &Shared, step: Option<Step>, backup: BackupId) -> Result<(
 /// A backup or a restore may take hours. Only its steps have deadlines.
 fn step_deadline(shared: &Shared) -> Duration {
     shared.env().monotonic() + limits::ADMIN_TIMEOUT_DEFAULT
+}
+
+/// Notes in the audit log that a backup is complete.
+pub(super) async fn record(
+    shared: &Shared,
+    request: RecordBackupRequest,
+    call: Unrecorded,
+) -> Result<RecordBackupResponse, Status> {
+    let subject = format!("backup {}", request.backup);
+    let _admitted = call.record(shared, &subject).await?;
+    Ok(RecordBackupResponse {})
+}
+
+/// The names of the keys that a restore of a backup will need.
+pub(super) async fn list_keys(
+    shared: &Shared,
+    _: ListKeysRequest,
+    _: Unrecorded,
+) -> Result<ListKeysResponse, Status> {
+    let files = shared.auth.keys().files().into();
+    Ok(ListKeysResponse { files })
 }

@@ -18,8 +18,8 @@ use quorate_gateway_api::{
 use quorate_link::ClearId;
 use quorate_proto::{
     admin::{
-        BlockCardsRequest, IssueCardsRequest, IssueCardsResponse, IssuedCard, ReplaceCardRequest,
-        ReplaceCardResponse,
+        BlockCardsRequest, BlockCardsResponse, IssueCardsRequest, IssueCardsResponse, IssuedCard,
+        ReplaceCardRequest, ReplaceCardResponse,
     },
     desk::DeskAction,
     program::Program,
@@ -38,10 +38,11 @@ pub(super) fn take_ids(request: &mut IssueCardsRequest) -> Vec<ClearId> {
 
 pub(super) async fn issue(
     shared: &Shared,
-    program: &str,
     ids: Vec<ClearId>,
+    request: IssueCardsRequest,
     call: Unrecorded,
 ) -> Result<IssueCardsResponse, Status> {
+    let program = &*request.program;
     let deadline = call.admitted.deadline;
     if ids.len() > limits::CARDS_PER_REQUEST_MAX {
         let most = limits::CARDS_PER_REQUEST_MAX;
@@ -207,4 +208,16 @@ async fn card(
         members: printed.members.into(),
         error: String::new(),
     })
+}
+
+pub(super) async fn block(
+    shared: &Shared,
+    id: Option<ClearId>,
+    request: BlockCardsRequest,
+    call: Unrecorded,
+) -> Result<BlockCardsResponse, Status> {
+    let person = &call.person(shared, id, &request.program).await?;
+    let about = format!("{}: {}", subject(person), request.reason);
+    let admitted = call.record(shared, &about).await?;
+    holder::block_cards(shared, person, &request, &admitted).await
 }

@@ -1,17 +1,20 @@
 //! Changes that need the approval of a second operator.
 
-use std::time::Duration;
-
 use quorate_gateway_api::service::Shared;
 use quorate_proto::{
     actor,
-    admin::{ListChangesResponse, PendingChange, Program, RequireApprovalResponse},
+    admin::{
+        ApproveChangeRequest, ApproveChangeResponse, DiscardChangeRequest, DiscardChangeResponse,
+        ListChangesResponse, PendingChange, Program, RequireApprovalRequest,
+        RequireApprovalResponse,
+    },
     cluster::{self, ProtectedChange, SettingChange},
     shard_map::ShardMap,
 };
 use tonic::Status;
 
-use super::{Admitted, program::propose};
+use super::{Admitted, settings::propose};
+use crate::Unrecorded;
 
 /// Changes that await approval, as far as this gateway knows.
 pub(super) fn list(map: &ShardMap) -> ListChangesResponse {
@@ -28,9 +31,11 @@ pub(super) fn list(map: &ShardMap) -> ListChangesResponse {
 
 pub(super) async fn approve(
     shared: &Shared,
-    number: u64,
-    admitted: &Admitted,
-) -> Result<(), Status> {
+    request: ApproveChangeRequest,
+    call: Unrecorded,
+) -> Result<ApproveChangeResponse, Status> {
+    let number = request.number;
+    let admitted = call.record(shared, &format!("change {number}")).await?;
     let change = SettingChange::Approve {
         number,
         operator: admitted.actor.clone(),
@@ -38,29 +43,33 @@ pub(super) async fn approve(
         proposed_at_ms: 0,
     };
     propose(shared, &change, "number", admitted.deadline).await?;
-    Ok(())
+    Ok(ApproveChangeResponse {})
 }
 
 pub(super) async fn discard(
     shared: &Shared,
-    number: u64,
-    deadline: Duration,
-) -> Result<(), Status> {
-    propose(
-        shared,
-        &SettingChange::Discard { number },
-        "number",
-        deadline,
-    )
-    .await?;
-    Ok(())
+    request: DiscardChangeRequest,
+    call: Unrecorded,
+) -> Result<DiscardChangeResponse, Status> {
+    let number = request.number;
+    let admitted = call.record(shared, &format!("change {number}")).await?;
+    let change = SettingChange::Discard { number };
+    propose(shared, &change, "number", admitted.deadline).await?;
+    Ok(DiscardChangeResponse {})
 }
 
 pub(super) async fn require_approval(
     shared: &Shared,
-    required: bool,
-    admitted: &Admitted,
+    request: RequireApprovalRequest,
+    call: Unrecorded,
 ) -> Result<RequireApprovalResponse, Status> {
+    let required = request.required;
+    let subject = if required {
+        "changes of programs need a second operator"
+    } else {
+        "one operator may change programs"
+    };
+    let admitted = &call.record(shared, subject).await?;
     let change = ProtectedChange::RequireApproval { required };
     let map = propose_protected(shared, &change, "required", admitted).await?;
     Ok(RequireApprovalResponse {

@@ -4,24 +4,25 @@ use quorate_gateway_access::errors;
 use quorate_gateway_api::{parse, service::Shared};
 use quorate_proto::{
     admin::{SetClockBackRequest, SetClockBackResponse},
-    command::{GatewayCommand, SetClockBack},
+    command::{CommandBody, SetClockBack},
     ids::ShardId,
     limits::CORRECTION_TEXT_BYTES_MAX,
     outcome::ClockOutcome,
-    shard_map::ShardMap,
     time::timestamp,
 };
 use tonic::Status;
 
-use super::Admitted;
+use crate::Unrecorded;
 
 /// Sets the shard's clock back to its leader's time, if it is ahead.
 pub(super) async fn set_back(
     shared: &Shared,
-    map: &ShardMap,
     request: SetClockBackRequest,
-    admitted: &Admitted,
+    call: Unrecorded,
 ) -> Result<SetClockBackResponse, Status> {
+    let subject = format!("shard {}: {}", request.shard, request.reason);
+    let admitted = call.record(shared, &subject).await?;
+    let map = &*shared.shard_map(admitted.deadline).await?;
     let shard = ShardId::new(request.shard);
     if !map.shards().iter().any(|info| info.shard == shard) {
         let message = "there is no such data shard; `quorate admin status` lists them";
@@ -29,7 +30,7 @@ pub(super) async fn set_back(
     }
     let reason = request.reason;
     let reason = parse::required_line("reason", &reason, CORRECTION_TEXT_BYTES_MAX)?;
-    let command = GatewayCommand::SetClockBack(SetClockBack {
+    let command = CommandBody::SetClockBack(SetClockBack {
         operator: admitted.operator.clone(),
         reason,
     });

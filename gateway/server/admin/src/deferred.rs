@@ -8,17 +8,18 @@ use std::time::Duration;
 use quorate_gateway_access::errors;
 use quorate_gateway_api::service::Shared;
 use quorate_gateway_view::directory::Target;
-use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     cluster::SettingChange,
-    command::GatewayCommand,
+    command::CommandBody,
     deferred::DeferredWrite,
+    ids::RingPosition,
     outcome::Outcome,
+    shard_map::ShardMap,
     status::{ErrorReason, reason_of},
 };
 use tonic::Status;
 
-use super::program;
+use super::settings;
 use crate::limits;
 
 /// Where a write is.
@@ -42,18 +43,7 @@ pub(super) async fn write<T: TryFrom<Outcome>>(
         Ok(Written::InShard(written.await?.answer))
     };
     let map = shared.shard_map(deadline).await?;
-    if !Feature::DeferredWrites.is_on(&map) {
-        return in_shard(deadline).await;
-    }
-    let is_lost = map
-        .shard_at(position)
-        .is_some_and(|info| map.view().lacks_majority(info));
-    let patience = if is_lost {
-        limits::LOST_SHARD_WAIT
-    } else {
-        limits::DEFER_AFTER
-    };
-    let first = match in_shard(step_deadline(shared, patience, deadline)).await {
+    let first = match in_shard(attempt_deadline(shared, &map, position, deadline)).await {
         Err(status) if is_outage(&status) => status,
         decided => return decided,
     };
@@ -63,7 +53,7 @@ pub(super) async fn write<T: TryFrom<Outcome>>(
         proposed_at_ms: 0,
     };
     let defer_by = step_deadline(shared, limits::DEFER_TIMEOUT, deadline);
-    let Err(second) = program::propose(shared, &change, "", defer_by).await else {
+    let Err(second) = settings::propose(shared, &change, "", defer_by).await else {
         return Ok(Written::Deferred);
     };
     tracing::warn!(
@@ -83,17 +73,38 @@ pub(super) async fn write<T: TryFrom<Outcome>>(
     })
 }
 
+/// Whether the shard at this position has no majority, as far as this gateway knows.
+pub(super) fn is_lost(map: &ShardMap, position: RingPosition) -> bool {
+    let shard = map.shard_at(position);
+    shard.is_some_and(|shard| map.view().lacks_majority(shard))
+}
+
+/// The deadline of a write that must not hold up its call. It is sooner if the shard seems lost.
+pub(super) fn attempt_deadline(
+    shared: &Shared,
+    map: &ShardMap,
+    position: RingPosition,
+    deadline: Duration,
+) -> Duration {
+    let timeout = if is_lost(map, position) {
+        limits::LOST_SHARD_WAIT
+    } else {
+        limits::DEFER_AFTER
+    };
+    step_deadline(shared, timeout, deadline)
+}
+
 /// The deadline of a step that may take `time_max`, and leaves most of the call's time to the steps after it.
 pub(super) fn step_deadline(shared: &Shared, time_max: Duration, deadline: Duration) -> Duration {
     let now = shared.env().monotonic();
     now + time_max.min(deadline.saturating_sub(now) / 3)
 }
 
-fn command(write: DeferredWrite) -> GatewayCommand {
+fn command(write: DeferredWrite) -> CommandBody {
     match write {
-        DeferredWrite::Action(action) => GatewayCommand::RecordAction(action),
-        DeferredWrite::Revocation(revocation) => GatewayCommand::RevokeDevice(revocation),
-        DeferredWrite::BlockedKey(public_key) => GatewayCommand::BlockKey { public_key },
+        DeferredWrite::Action(action) => CommandBody::RecordAction(action),
+        DeferredWrite::Revocation(revocation) => CommandBody::RevokeDevice(revocation),
+        DeferredWrite::BlockedKey(public_key) => CommandBody::BlockKey { public_key },
     }
 }
 

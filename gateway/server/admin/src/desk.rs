@@ -1,14 +1,17 @@
 //! The guards of the help desk: counts what an operator is about to do, and stops what they may not.
 
+use quorate_gateway_access::errors;
 use quorate_gateway_api::service::Shared;
 use quorate_gateway_view::directory::Target;
-use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     actor,
-    admin::HelpDeskGuards,
+    admin::{
+        GetHelpDeskGuardsResponse, HelpDeskGuards, SetHelpDeskGuardsRequest,
+        SetHelpDeskGuardsResponse,
+    },
     audit::POSITION,
     cluster::SettingChange,
-    command::GatewayCommand,
+    command::CommandBody,
     desk::{CountDeskWork, DeskAction, DeskGuards, DeskOutcome},
     ids::ProductId,
     shard_map::ShardMap,
@@ -17,8 +20,7 @@ use quorate_proto::{
 use sha2::{Digest as _, Sha256};
 use tonic::Status;
 
-use super::{Admitted, Unrecorded, deferred, program};
-use crate::limits;
+use super::{Admitted, Unrecorded, deferred, settings};
 
 /// One piece of work.
 pub(super) struct Work<'w> {
@@ -49,7 +51,7 @@ impl<'w> Work<'w> {
         let is_reserved = self.action.is_reserved() && !admitted.is_registrar;
         let budget = if is_reserved {
             Some(0)
-        } else if self.action == DeskAction::Lookup && is_counting_shard_lost(&map) {
+        } else if self.action == DeskAction::Lookup && deferred::is_lost(&map, POSITION) {
             // A look-up makes no ration, and a block or a hold begins with one.
             None
         } else {
@@ -59,7 +61,7 @@ impl<'w> Work<'w> {
             send_if_possible(shared, &map, command, admitted).await;
             return Ok(());
         };
-        let command = GatewayCommand::CountDeskWork(CountDeskWork { budget, ..command });
+        let command = CommandBody::CountDeskWork(CountDeskWork { budget, ..command });
         let counted = shared.write(Target::Position(POSITION), command, None, admitted.deadline);
         let why = match counted.await?.answer {
             DeskOutcome::Allowed => return Ok(()),
@@ -79,27 +81,15 @@ impl<'w> Work<'w> {
 
     /// Takes the count back after the ledger has refused the work.
     pub(super) async fn withdraw(&self, shared: &Shared, map: &ShardMap, admitted: &Admitted) {
-        if let Some(command) = self.command(map, admitted) {
-            send_if_possible(
-                shared,
-                map,
-                CountDeskWork {
-                    is_withdrawn: true,
-                    ..command
-                },
-                admitted,
-            )
-            .await;
+        if let Some(mut command) = self.command(map, admitted) {
+            command.is_withdrawn = true;
+            send_if_possible(shared, map, command, admitted).await;
         }
     }
 
-    /// `None` before cluster version 7.
+    /// `None` without a program, whose time zone decides the day.
     fn command(&self, map: &ShardMap, admitted: &Admitted) -> Option<CountDeskWork> {
-        let calendar = map
-            .view()
-            .default_program()
-            .filter(|_| is_counted(map))?
-            .id();
+        let calendar = map.view().default_program()?.id();
         let hash = Sha256::digest(
             [
                 actor::identity(&admitted.actor),
@@ -121,18 +111,22 @@ impl<'w> Work<'w> {
     }
 }
 
-/// Whether the cluster counts the work of its help desk.
-pub(super) fn is_counted(map: &ShardMap) -> bool {
-    Feature::DeskBudgets.is_on(map)
+/// Adds a call to the audit log, and counts it as work on the same subject.
+pub(super) async fn record(
+    shared: &Shared,
+    call: Unrecorded,
+    action: DeskAction,
+    subject: &str,
+) -> Result<Admitted, Status> {
+    let admitted = call.record(shared, subject).await?;
+    Work::new(action, subject).begin(shared, &admitted).await?;
+    Ok(admitted)
 }
 
-/// The guards in force, as a message. A cluster that does not count work has none.
-pub(super) fn guards(map: &ShardMap) -> HelpDeskGuards {
-    if !is_counted(map) {
-        return HelpDeskGuards::default();
-    }
+/// The guards in force.
+pub(super) fn guards(map: &ShardMap) -> GetHelpDeskGuardsResponse {
     let guards = in_force(map);
-    HelpDeskGuards {
+    let guards = Some(HelpDeskGuards {
         grants: guards.grants,
         rows: guards.rows,
         cards: guards.cards,
@@ -140,31 +134,27 @@ pub(super) fn guards(map: &ShardMap) -> HelpDeskGuards {
         lookups: guards.lookups,
         corrections: guards.corrections,
         registrars_only: true,
-    }
+    });
+    GetHelpDeskGuardsResponse { guards }
 }
 
 /// Records new guards in the audit log, and sets them.
 pub(super) async fn set_guards(
     shared: &Shared,
-    message: HelpDeskGuards,
+    request: SetHelpDeskGuardsRequest,
     call: Unrecorded,
-) -> Result<(), Status> {
-    let HelpDeskGuards {
-        grants,
-        rows,
-        cards,
-        releases,
-        lookups,
-        corrections,
-        ..
-    } = message;
+) -> Result<SetHelpDeskGuardsResponse, Status> {
+    // A request without the field must not lift the guards.
+    let wanted = request
+        .guards
+        .ok_or_else(|| errors::invalid("guards", "is required"))?;
     let guards = DeskGuards {
-        grants,
-        rows,
-        cards,
-        releases,
-        lookups,
-        corrections,
+        grants: wanted.grants,
+        rows: wanted.rows,
+        cards: wanted.cards,
+        releases: wanted.releases,
+        lookups: wanted.lookups,
+        corrections: wanted.corrections,
         // Without it, replicas would store unlimited budgets as no guards, and the standard ones would apply.
         registrars_only: true,
     };
@@ -183,23 +173,13 @@ pub(super) async fn set_guards(
         format!("{} {budget}", action.budget_name())
     });
     let admitted = call.record(shared, &budgets.join(", ")).await?;
-    program::propose(
-        shared,
-        &SettingChange::GuardDesk(guards),
-        "guards",
-        admitted.deadline,
-    )
-    .await
-    .map(drop)
+    let change = SettingChange::GuardDesk(guards);
+    settings::propose(shared, &change, "guards", admitted.deadline).await?;
+    Ok(SetHelpDeskGuardsResponse {})
 }
 
 fn in_force(map: &ShardMap) -> DeskGuards {
     map.view().desk_guards.unwrap_or(DeskGuards::STANDARD)
-}
-
-fn is_counting_shard_lost(map: &ShardMap) -> bool {
-    map.shard_at(POSITION)
-        .is_some_and(|shard| map.view().lacks_majority(shard))
 }
 
 /// The loss of the counting shard must not stop work that has no budget. The audit log has that work in any case.
@@ -209,13 +189,8 @@ async fn send_if_possible(
     command: CountDeskWork,
     admitted: &Admitted,
 ) {
-    let timeout = if is_counting_shard_lost(map) {
-        limits::LOST_SHARD_WAIT
-    } else {
-        limits::DEFER_AFTER
-    };
-    let deadline = deferred::step_deadline(shared, timeout, admitted.deadline);
-    let command = GatewayCommand::CountDeskWork(command);
+    let deadline = deferred::attempt_deadline(shared, map, POSITION, admitted.deadline);
+    let command = CommandBody::CountDeskWork(command);
     if let Err(status) = shared
         .write::<DeskOutcome>(Target::Position(POSITION), command, None, deadline)
         .await

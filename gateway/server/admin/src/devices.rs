@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use prost_types::Timestamp;
 use quorate_gateway_access::errors;
 use quorate_gateway_api::{parse, service::Shared};
 use quorate_gateway_router::dispatch::Answered;
@@ -12,7 +11,7 @@ use quorate_proto::{
         self, AcceptDeviceSlipsRequest, AcceptDeviceSlipsResponse, ListDevicesRequest,
         ListDevicesResponse, OtherSites, RevokeDeviceRequest, RevokeDeviceResponse,
     },
-    command::{AcceptDeviceSlips, GatewayCommand, RevokeDevice},
+    command::{AcceptDeviceSlips, CommandBody, RevokeDevice},
     deferred::DeferredWrite,
     ids::{DeviceId, SiteCode},
     limits::CORRECTION_TEXT_BYTES_MAX,
@@ -28,24 +27,20 @@ use super::{
     deferred::{self, Written},
     key_holders,
 };
-use crate::limits;
+use crate::{Unrecorded, limits};
 
 /// The devices of a site. Without a leader, a replica answers: an operator needs the name of a device to revoke it.
 pub(super) async fn list(
     shared: &Shared,
-    request: &ListDevicesRequest,
-    deadline: Duration,
+    request: ListDevicesRequest,
+    call: Unrecorded,
 ) -> Result<ListDevicesResponse, Status> {
+    let subject = format!("site {}", request.site_code);
+    let admitted = call.record(shared, &subject).await?;
+    let deadline = admitted.deadline;
     let site_code = parse::site_code(&request.site_code)?;
-    let query = Query::Devices { site_code };
-    let has_site = |answer: &DevicesAnswer| answer.devices.is_some();
-    let found = shared
-        .lockout
-        .site_reader
-        .read(&shared.shards, site_code, &query, has_site, deadline)
-        .await;
-    let found = found.map_err(|error| errors::call(error, None, shared.env()))?;
-    let mut devices = found.answer.devices.ok_or_else(errors::site_unknown)?;
+    let devices = stored(shared, site_code, deadline).await?;
+    let mut devices = devices.ok_or_else(errors::site_unknown)?;
     for device in devices.iter_mut().filter(|it| it.revoked.is_none()) {
         device.revoked = shared
             .lockout
@@ -59,6 +54,24 @@ pub(super) async fn list(
     })
 }
 
+/// `None`: there is no such site.
+async fn stored(
+    shared: &Shared,
+    site_code: SiteCode,
+    deadline: Duration,
+) -> Result<Option<Vec<Device>>, Status> {
+    let query = Query::Devices { site_code };
+    let has_site = |answer: &DevicesAnswer| answer.devices.is_some();
+    let reader = &shared.lockout.site_reader;
+    let found = reader
+        .read(&shared.shards, site_code, &query, has_site, deadline)
+        .await;
+    Ok(found
+        .map_err(|error| errors::call(error, None, shared.env()))?
+        .answer
+        .devices)
+}
+
 /// The revocation of the device's key at another site, if this gateway refuses the key although its own site has not recorded that.
 async fn revoked_elsewhere(
     shared: &Shared,
@@ -68,13 +81,10 @@ async fn revoked_elsewhere(
     let Some(site_code) = shared.snapshot.revoked_at(KeyId::of(&device.public_key)) else {
         return Ok(None);
     };
-    let query = Query::Devices { site_code };
-    let has_site = |answer: &DevicesAnswer| answer.devices.is_some();
-    let reader = &shared.lockout.site_reader;
-    let found = reader.read(&shared.shards, site_code, &query, has_site, deadline);
-    let found = found.await;
-    let found = found.map_err(|error| errors::call(error, None, shared.env()))?;
-    let others = found.answer.devices.into_iter().flatten();
+    let others = stored(shared, site_code, deadline)
+        .await?
+        .into_iter()
+        .flatten();
     let mut others = others.filter(|it| it.public_key == device.public_key);
     Ok(others
         .find_map(|it| it.revoked)
@@ -89,8 +99,13 @@ async fn revoked_elsewhere(
 pub(super) async fn revoke(
     shared: &Shared,
     request: RevokeDeviceRequest,
-    admitted: &Admitted,
+    call: Unrecorded,
 ) -> Result<RevokeDeviceResponse, Status> {
+    let subject = format!(
+        "device {} of site {}: {}",
+        request.device_id, request.site_code, request.reason
+    );
+    let admitted = &call.record_if_possible(shared, &subject).await?;
     let site_code = parse::site_code(&request.site_code)?;
     let device_id = parse::device_id(&request.device_id)?;
     let command = RevokeDevice {
@@ -105,11 +120,12 @@ pub(super) async fn revoke(
     let Written::InShard(outcome) = deferred::write(shared, write, deadline).await? else {
         return complete_deferred(shared, command, deadline).await;
     };
-    let changed = changed(outcome)?;
+    let already_revoked = matches!(outcome, RevocationOutcome::Done { repeated: true, .. });
+    let revocation = state(outcome)?.revocation;
     let other_sites = block_keys(shared, site_code, device_id, deadline).await?;
     Ok(RevokeDeviceResponse {
-        revocation: changed.revocation,
-        already_revoked: changed.repeated,
+        revocation,
+        already_revoked,
         deferred: false,
         other_sites,
     })
@@ -181,29 +197,23 @@ async fn complete_deferred(
 /// Accepts slips that a device sold before it was revoked, or that are too many for a day.
 pub(super) async fn accept_slips(
     shared: &Shared,
-    request: &AcceptDeviceSlipsRequest,
-    deadline: Duration,
+    request: AcceptDeviceSlipsRequest,
+    call: Unrecorded,
 ) -> Result<AcceptDeviceSlipsResponse, Status> {
+    let subject = format!("device {} of site {}", request.device_id, request.site_code);
+    let admitted = call.record(shared, &subject).await?;
     let site_code = parse::site_code(&request.site_code)?;
     let until_ms = request.sold_until.as_ref().map(|until| {
         let until_ms = unix_ms(until);
         until_ms.ok_or_else(|| errors::invalid("sold_until", "that is not a valid time"))
     });
-    let command = GatewayCommand::AcceptDeviceSlips(AcceptDeviceSlips {
+    let command = CommandBody::AcceptDeviceSlips(AcceptDeviceSlips {
         site_code,
         device_id: parse::device_id(&request.device_id)?,
         until_ms: until_ms.transpose()?,
     });
-    let changed = changed(
-        shared
-            .write(site_code, command, None, deadline)
-            .await?
-            .answer,
-    )?;
-    Ok(AcceptDeviceSlipsResponse {
-        revocation: changed.revocation,
-        sold_until: changed.slips_until,
-    })
+    let accepted = shared.write(site_code, command, None, admitted.deadline);
+    state(accepted.await?.answer)
 }
 
 /// Makes all sites refuse the revoked keys of a device, and returns which had the latest. The device is locked out already: if this
@@ -267,34 +277,18 @@ pub(super) fn order(
     Ok(RevocationOrder { operator, reason })
 }
 
-/// A device after a command.
-struct Changed {
-    /// `None`: it is not revoked.
-    revocation: Option<admin::Revocation>,
-    /// Slips that it sold before this time are accepted.
-    slips_until: Option<Timestamp>,
-    /// The command changed nothing.
-    repeated: bool,
-}
-
-fn changed(outcome: RevocationOutcome) -> Result<Changed, Status> {
-    match outcome {
-        RevocationOutcome::SiteUnknown => Err(errors::site_unknown()),
-        RevocationOutcome::DeviceUnknown => Err(device_unknown()),
-        RevocationOutcome::Done {
-            revocation: done,
-            repeated,
-        } => Ok(Changed {
-            slips_until: done.slips_until_ms.map(timestamp),
-            revocation: Some(revocation(done)),
-            repeated,
-        }),
-        RevocationOutcome::SlipsAccepted(until_ms) => Ok(Changed {
-            revocation: None,
-            slips_until: Some(timestamp(until_ms)),
-            repeated: false,
-        }),
-    }
+/// A device after a command: whether it is revoked, and until when its slips are accepted.
+fn state(outcome: RevocationOutcome) -> Result<AcceptDeviceSlipsResponse, Status> {
+    let (until_ms, revoked) = match outcome {
+        RevocationOutcome::SiteUnknown => return Err(errors::site_unknown()),
+        RevocationOutcome::DeviceUnknown => return Err(device_unknown()),
+        RevocationOutcome::Done { revocation, .. } => (revocation.slips_until_ms, Some(revocation)),
+        RevocationOutcome::SlipsAccepted(until_ms) => (Some(until_ms), None),
+    };
+    Ok(AcceptDeviceSlipsResponse {
+        revocation: revoked.map(revocation),
+        sold_until: until_ms.map(timestamp),
+    })
 }
 
 fn device_unknown() -> Status {

@@ -6,8 +6,8 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_gateway_access::errors;
 use quorate_gateway_api::service::Shared;
 use quorate_proto::{
-    admin::GetFeedResponse,
-    command::GatewayCommand,
+    admin::{GetFeedRequest, GetFeedResponse, SetFeedRequest, SetFeedResponse},
+    command::CommandBody,
     feed::{FeedPage, FeedSwitch},
     ids::ShardId,
     query::Query,
@@ -16,20 +16,29 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use crate::limits;
+use crate::{Admitted, Unrecorded, limits, read_shard, shard_ids};
 
 /// Sets the switch of every shard. A shard that is split meanwhile may have passed on the old position, so new ones follow.
-pub(super) async fn set(shared: &Shared, is_on: bool, deadline: Duration) -> Result<(), Status> {
+pub(super) async fn set(
+    shared: &Shared,
+    request: SetFeedRequest,
+    call: Unrecorded,
+) -> Result<SetFeedResponse, Status> {
+    let is_on = request.is_on;
+    let admitted = call
+        .record(shared, if is_on { "on" } else { "off" })
+        .await?;
+    let deadline = admitted.deadline;
     let mut done = Vec::new();
     loop {
         let mut left = shards(shared, deadline).await?;
         left.retain(|shard| !done.contains(shard));
         if left.is_empty() {
-            return Ok(());
+            return Ok(SetFeedResponse {});
         }
         done.extend(&left);
         let set = |shard| async move {
-            let command = GatewayCommand::SetFeed { is_on };
+            let command = CommandBody::SetFeed { is_on };
             let written = shared.shards.write::<()>(shard, &command, deadline).await;
             written
                 .map(drop)
@@ -42,21 +51,20 @@ pub(super) async fn set(shared: &Shared, is_on: bool, deadline: Duration) -> Res
     }
 }
 
-pub(super) async fn get(shared: &Shared, deadline: Duration) -> Result<GetFeedResponse, Status> {
+pub(super) async fn get(
+    shared: &Shared,
+    _: GetFeedRequest,
+    admitted: Admitted,
+) -> Result<GetFeedResponse, Status> {
+    let deadline = admitted.deadline;
     let read = |shard| async move {
         // No event has a position beyond this one.
         let query = Query::Feed {
             after: u64::MAX,
             events_max: 1,
         };
-        match shared
-            .shards
-            .read::<FeedPage>(shard, &query, deadline)
-            .await
-        {
-            Ok(page) => Ok((shard, page.answer.switch)),
-            Err(error) => Err(errors::at_shard(error, shard, shared.env())),
-        }
+        let page: FeedPage = read_shard(shared, shard, query, deadline).await?;
+        Ok::<_, Status>((shard, page.switch))
     };
     let reads = stream::iter(shards(shared, deadline).await?).map(read);
     let switches: Vec<(ShardId, Option<FeedSwitch>)> = reads
@@ -88,5 +96,5 @@ async fn shards(shared: &Shared, deadline: Duration) -> Result<Vec<ShardId>, Sta
         map.view().merging.is_none() && map.shards().iter().all(|info| info.splitting.is_none())
     };
     let map = shared.shard_map_with(deadline, is_settled).await?;
-    Ok(map.shards().iter().map(|info| info.shard).collect())
+    Ok(shard_ids(&map))
 }

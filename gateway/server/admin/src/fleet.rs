@@ -1,19 +1,18 @@
 //! Issues and withdraws enrolment codes, and reports which sites have tills.
 
-pub(super) mod legacy;
-
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
-use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_gateway_access::errors;
 use quorate_gateway_api::{parse, service::Shared};
 use quorate_proto::{
     admin::{
-        CodeOrder, IssueEnrollmentCodeResponse, IssueEnrollmentCodesRequest,
-        IssueEnrollmentCodesResponse, OpenCode, ReportTillsResponse, SiteEnrollmentCodes,
-        SiteTills, WithdrawEnrollmentCodesRequest, WithdrawEnrollmentCodesResponse,
+        CodeOrder, IssueEnrollmentCodeRequest, IssueEnrollmentCodeResponse,
+        IssueEnrollmentCodesRequest, IssueEnrollmentCodesResponse, OpenCode, ReportTillsRequest,
+        ReportTillsResponse, SiteEnrollmentCodes, SiteTills, WithdrawEnrollmentCodesRequest,
+        WithdrawEnrollmentCodesResponse,
     },
-    command::GatewayCommand,
+    command::CommandBody,
     fleet::{self, IssueCodes, IssuedCodes, SiteFleet, TillCode, WantedTills},
     ids::SiteCode,
     limits::{
@@ -27,16 +26,18 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::report::Report;
-use crate::limits;
+use crate::{Responses, Unrecorded, limits};
 
 const NO_NUMBER: &str = "every till that can have a code has an open one; use one of these, or name its till to print it again";
 
 /// Issues the codes of many sites. An invalid request changes nothing.
 pub(super) async fn issue(
     shared: &Shared,
-    request: &IssueEnrollmentCodesRequest,
-    deadline: Duration,
+    request: IssueEnrollmentCodesRequest,
+    call: Unrecorded,
 ) -> Result<IssueEnrollmentCodesResponse, Status> {
+    let sites = subject(request.sites.iter().map(|site| &*site.site_code));
+    let admitted = call.record(shared, &sites).await?;
     check_site_count(request.sites.len())?;
     let days = within("days", request.days, CODE_DAYS_MAX)?.unwrap_or(CODE_DAYS_DEFAULT);
     let now_ms = shared.env().unix_ms();
@@ -44,11 +45,32 @@ pub(super) async fn issue(
     for order in &request.sites {
         let site_code = parse::site_code(&order.site_code)?;
         let command = IssueCodes::new(site_code, wanted(order)?, now_ms, days);
-        calls.push(issue_at(shared, command, deadline));
+        calls.push(issue_at(shared, command, admitted.deadline));
     }
     let sites = stream::iter(calls).buffered(limits::SITE_WRITES_AT_ONCE);
     let sites = sites.try_collect().await?;
     Ok(IssueEnrollmentCodesResponse { sites })
+}
+
+/// [`issue`] for one till. The console and `device code` of 1.2.0 call it during an upgrade.
+pub(super) async fn issue_one(
+    shared: &Shared,
+    request: IssueEnrollmentCodeRequest,
+    call: Unrecorded,
+) -> Result<IssueEnrollmentCodeResponse, Status> {
+    let order = CodeOrder {
+        site_code: request.site_code,
+        tills: 0,
+        number: request.number,
+    };
+    let request = IssueEnrollmentCodesRequest {
+        sites: vec![order],
+        days: 0,
+    };
+    let mut site = issue(shared, request, call).await?.sites.remove(0);
+    site.codes
+        .pop()
+        .ok_or_else(|| errors::invalid("number", site.error))
 }
 
 async fn issue_at(
@@ -60,7 +82,9 @@ async fn issue_at(
         site_code: command.site_code.to_string(),
         ..SiteEnrollmentCodes::default()
     };
-    let Some(issued) = note(shared, command, deadline).await? else {
+    let write = CommandBody::IssueCodes(command);
+    let issued = shared.write::<Option<IssuedCodes>>(command.site_code, write, None, deadline);
+    let Some(issued) = issued.await?.answer else {
         site.error = "there is no such site".to_owned();
         return Ok(site);
     };
@@ -87,9 +111,15 @@ async fn issue_at(
 /// Withdraws codes. An invalid request changes nothing.
 pub(super) async fn withdraw(
     shared: &Shared,
-    request: &WithdrawEnrollmentCodesRequest,
-    deadline: Duration,
+    request: WithdrawEnrollmentCodesRequest,
+    call: Unrecorded,
 ) -> Result<WithdrawEnrollmentCodesResponse, Status> {
+    let sites = subject(request.sites.iter().map(|site| &*site.site_code));
+    let about = match &request.sites[..] {
+        [one] if one.number > 0 => format!("till-{} of {sites}: {}", one.number, request.reason),
+        _ => format!("{sites}: {}", request.reason),
+    };
+    let admitted = call.record(shared, &about).await?;
     check_site_count(request.sites.len())?;
     parse::required_line("reason", &request.reason, CORRECTION_TEXT_BYTES_MAX)?;
     let mut named = BTreeSet::new();
@@ -103,7 +133,7 @@ pub(super) async fn withdraw(
     };
     let calls = named.iter().filter(is_needed);
     let calls: Vec<_> = calls
-        .map(|(site, number)| withdraw_at(shared, *site, *number, deadline))
+        .map(|(site, number)| withdraw_at(shared, *site, *number, admitted.deadline))
         .collect();
     let mut results = stream::iter(calls).buffered(limits::SITE_WRITES_AT_ONCE);
     let mut all = WithdrawEnrollmentCodesResponse::default();
@@ -128,7 +158,7 @@ async fn withdraw_at(
         return Ok(result);
     };
     let now_ms = shared.env().unix_ms();
-    let command = GatewayCommand::WithdrawCodes(codes.withdrawal(site_code, number, now_ms));
+    let command = CommandBody::WithdrawCodes(codes.withdrawal(site_code, number, now_ms));
     shared
         .write::<()>(site_code, command, None, deadline)
         .await?;
@@ -145,10 +175,13 @@ async fn withdraw_at(
 }
 
 /// All sites, page by page.
-pub(super) fn report(
-    report: Arc<Report>,
-    now_ms: i64,
-) -> impl Stream<Item = Result<ReportTillsResponse, Status>> + Send + 'static {
+pub(super) async fn report(
+    shared: &Arc<Shared>,
+    _: ReportTillsRequest,
+    call: Unrecorded,
+) -> Result<Responses<ReportTillsResponse>, Status> {
+    let report = Report::begin(shared, call, "all sites").await?;
+    let now_ms = shared.env().unix_ms();
     let listed = move |site: SiteFleet| {
         let open = site.unused.iter().filter(|it| it.expires_ms() > now_ms);
         let open = open.map(|code| OpenCode {
@@ -167,13 +200,14 @@ pub(super) fn report(
         }
     };
     let pages = report.rows::<SiteFleet>(Query::Fleet);
-    pages.map_ok(move |(_, rows)| ReportTillsResponse {
+    let pages = pages.map_ok(move |(_, rows)| ReportTillsResponse {
         sites: rows.into_iter().map(listed).collect(),
-    })
+    });
+    Ok(pages.boxed())
 }
 
 /// The sites of a request, for the audit log.
-pub(super) fn subject<'a>(mut codes: impl ExactSizeIterator<Item = &'a str>) -> String {
+fn subject<'a>(mut codes: impl ExactSizeIterator<Item = &'a str>) -> String {
     let (count, first) = (codes.len(), codes.next().unwrap_or_default());
     match codes.last() {
         None => format!("site {first}"),
@@ -208,18 +242,6 @@ fn within(field: &str, value: u32, max: u16) -> Result<Option<u16>, Status> {
     let value =
         value.ok_or_else(|| errors::invalid(field, format!("`{field}` is at most {max}")))?;
     Ok(Some(value).filter(|it| *it > 0))
-}
-
-async fn note(
-    shared: &Shared,
-    command: IssueCodes,
-    deadline: Duration,
-) -> Result<Option<IssuedCodes>, Status> {
-    let (site_code, command) = (command.site_code, GatewayCommand::IssueCodes(command));
-    Ok(shared
-        .write(site_code, command, None, deadline)
-        .await?
-        .answer)
 }
 
 fn printed(shared: &Shared, site_code: &SiteCode, code: &TillCode) -> IssueEnrollmentCodeResponse {

@@ -4,7 +4,7 @@ use quorate_gateway_api::{answers, parse, service::Shared};
 use quorate_link::ClearId;
 use quorate_proto::{
     admin::{GrantRefusal, GrantRequest, GrantResponse},
-    command::GatewayCommand,
+    command::CommandBody,
     desk::DeskAction,
     grant::{GiveGrant, GrantOutcome},
     limits::{CASE_NUMBER_BYTES_MAX, CORRECTION_TEXT_BYTES_MAX},
@@ -19,7 +19,7 @@ use super::{Unrecorded, desk::Work, subject};
 pub(super) async fn give(
     shared: &Shared,
     id: Option<ClearId>,
-    request: &GrantRequest,
+    request: GrantRequest,
     call: Unrecorded,
 ) -> Result<GrantResponse, Status> {
     let deadline = call.admitted.deadline;
@@ -30,7 +30,7 @@ pub(super) async fn give(
     let case = parse::required_line("case_number", &request.case_number, CASE_NUMBER_BYTES_MAX)?;
     let map = shared.shard_map(deadline).await?;
     let program = parse::program(&map, &request.program)?;
-    call.check_version(shared).await?;
+
     let lines = granted_lines(program, &request.lines).map_err(parse::wrong_lines)?;
 
     let goods = lines.iter().map(|(product, steps)| {
@@ -51,7 +51,7 @@ pub(super) async fn give(
 
     let command = |citizen| {
         let (holder, lines) = (person.query(citizen), lines.clone());
-        GatewayCommand::GiveGrant(GiveGrant::new(request_id, holder, lines, case.clone()))
+        CommandBody::GiveGrant(GiveGrant::new(request_id, holder, lines, case.clone()))
     };
     let given = shared.write_about::<GrantOutcome>(&person, command, request_id, deadline);
     let outcome = given.await?.answer;

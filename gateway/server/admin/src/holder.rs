@@ -1,7 +1,5 @@
 //! One holder: their row of the register and their hold, their limits and denials, and their cards.
 
-pub(super) mod legacy;
-
 use std::time::Duration;
 
 use jiff::civil::Date;
@@ -14,15 +12,14 @@ use quorate_gateway_api::{
     service::{Shared, holders},
 };
 use quorate_gateway_router::dispatch::Answered;
-use quorate_gateway_view::versions::Feature;
 use quorate_link::ClearId;
 use quorate_proto::{
     admin::{
         BlockCardsRequest, BlockCardsResponse, CorrectRegisterRowRequest,
-        CorrectRegisterRowResponse, DeniedSale, GetHolderResponse, RegisterRow, RowAdditions,
+        CorrectRegisterRowResponse, DeniedSale, GetHolderRequest, GetHolderResponse, RegisterRow,
         SetHoldRequest, SetHoldResponse,
     },
-    command::GatewayCommand,
+    command::CommandBody,
     desk::DeskAction,
     ids::{CitizenKey, SiteCode},
     limits::{CORRECTION_TEXT_BYTES_MAX, TIME_MS_MAX},
@@ -30,7 +27,7 @@ use quorate_proto::{
     query::Query,
     register::{
         self, BlockCards, Entitlement, Hold, HolderAnswer, RowChange, RowOutcome,
-        statement::{CorrectRow, SetHold, Statement},
+        update::{CorrectRow, RowUpdate, SetHold},
     },
     time::{timestamp, unix_ms},
 };
@@ -45,16 +42,19 @@ use super::{
 
 pub(super) async fn get(
     shared: &Shared,
-    person: &Person,
-    admitted: &Admitted,
+    id: Option<ClearId>,
+    request: GetHolderRequest,
+    call: Unrecorded,
 ) -> Result<GetHolderResponse, Status> {
+    let person = &call.person(shared, id, &request.program).await?;
+    let admitted = &desk::record(shared, call, DeskAction::Lookup, &subject(person)).await?;
     let Answered { answer, position } = find(shared, person, admitted.deadline).await?;
     let map = shared.shard_map(admitted.deadline).await?;
     let program = parse::program(&map, person.record.program.as_str())?;
     let reader = shared.reader(program.id(), None);
     let mut balance = None;
     // A mistyped number can buy nothing, but the help desk must still see what was sold under it.
-    if Feature::Balances.is_on(&map) && person.refuse_mistyped().is_ok() {
+    if person.refuse_mistyped().is_ok() {
         balance = Some(holders::balance(shared, person, admitted.deadline).await?);
     }
     let denied = |denial: register::DeniedSale| {
@@ -90,15 +90,15 @@ fn shown(row: &register::RegisterRow, program: &Program, now_ms: i64) -> Registe
 }
 
 /// For the audit log.
-pub(super) fn describe(statement: &Statement) -> String {
-    let row = &statement.values;
+fn describe(update: &RowUpdate) -> String {
+    let row = &update.values;
     let parts = [
         row.from.map(|date| format!(" from {date}")),
         row.until.map(|date| format!(" until {date}")),
         row.then.map(|class| format!(", then {class}")),
         row.reference
             .map(|_| ", with a reference for the feed".to_owned()),
-        (!statement.omits(Statement::MEMBERS)).then(|| format!(", members {}", row.members)),
+        (!update.omits(RowUpdate::MEMBERS)).then(|| format!(", members {}", row.members)),
         row.site.map(|site| format!(", own site {site}")),
         row.next
             .map(|next| format!(", class {} from {}", next.class, next.from)),
@@ -110,8 +110,7 @@ pub(super) fn describe(statement: &Statement) -> String {
 pub(super) async fn correct(
     shared: &Shared,
     id: Option<ClearId>,
-    request: &CorrectRegisterRowRequest,
-    additions: Option<RowAdditions>,
+    request: CorrectRegisterRowRequest,
     call: Unrecorded,
 ) -> Result<CorrectRegisterRowResponse, Status> {
     let deadline = call.admitted.deadline;
@@ -119,30 +118,30 @@ pub(super) async fn correct(
     parse::line("reason", &request.reason, CORRECTION_TEXT_BYTES_MAX)?;
     let decided_ms = decided_ms(request.decided_at)?;
     let map = shared.shard_map(deadline).await?;
-    let program = super::register::numbered_program(&map, &request.program)?;
-    let values = request.values.clone().unwrap_or_default();
-    let statement =
-        Statement::read_with(&values, additions.as_ref(), program).map_err(|error| {
+    let program = super::register::program(&map, &request.program)?;
+    let values = request.values.unwrap_or_default();
+    let update =
+        RowUpdate::read_with(&values, request.additions.as_ref(), program).map_err(|error| {
             let is_added = matches!(&*error.field, "own_site" | "next_permit");
             let part = if is_added { "additions" } else { "values" };
             errors::invalid(&format!("{part}.{}", error.field), error.to_string())
         })?;
-    if !own_sites::unknown(shared, statement.sites().collect())
+    if !own_sites::unknown(shared, update.sites().collect())
         .await?
         .is_empty()
     {
         return Err(errors::invalid("additions.own_site", own_sites::UNKNOWN));
     }
-    refuse_useless_row(shared, &person, &statement, deadline).await?;
-    let (who, what) = (subject(&person), describe(&statement));
+    refuse_useless_row(shared, &person, &update, deadline).await?;
+    let (who, what) = (subject(&person), describe(&update));
     let about = format!("{who}, {what}: {}", request.reason);
     let admitted = call.record(shared, &about).await?;
-    count_row(shared, &person, &statement, &admitted).await?;
+    count_row(shared, &person, &update, &admitted).await?;
     let command = |citizen| {
-        GatewayCommand::CorrectRow(CorrectRow {
+        CommandBody::CorrectRow(CorrectRow {
             citizen,
             program: person.record.program,
-            statement: statement.about(person.scheme_tag, map.view().cluster_version),
+            statement: update.about(person.scheme_tag, map.view().cluster_version),
             decided_ms,
         })
     };
@@ -156,7 +155,7 @@ pub(super) async fn correct(
 pub(super) async fn set_hold(
     shared: &Shared,
     id: Option<ClearId>,
-    request: &SetHoldRequest,
+    request: SetHoldRequest,
     call: Unrecorded,
 ) -> Result<SetHoldResponse, Status> {
     let deadline = call.admitted.deadline;
@@ -172,11 +171,11 @@ pub(super) async fn set_hold(
     };
     let hold = Hold::new(request.is_held, ordered_ms);
     let map = shared.shard_map(deadline).await?;
-    let program = super::register::numbered_program(&map, &request.program)?;
+    let program = super::register::program(&map, &request.program)?;
     let what = if hold.is_held { "on hold" } else { "released" };
     let about = format!("{}, {what}: {reason}", subject(&person));
     let admitted = call.record(shared, &about).await?;
-    if !hold.is_held && desk::is_counted(&map) {
+    if !hold.is_held {
         // The guards apply also without a hold, because a release outranks the holds that were ordered before it.
         let row = find(shared, &person, deadline).await?.answer.row;
         let count = u32::from(row.is_some_and(|it| it.is_held()));
@@ -188,7 +187,7 @@ pub(super) async fn set_hold(
         work.begin(shared, &admitted).await?;
     }
     let command = |citizen| {
-        GatewayCommand::SetHold(SetHold {
+        CommandBody::SetHold(SetHold {
             citizen,
             program: person.record.program,
             hold,
@@ -205,17 +204,17 @@ pub(super) async fn set_hold(
 async fn refuse_useless_row(
     shared: &Shared,
     person: &Person,
-    statement: &Statement,
+    update: &RowUpdate,
     deadline: Duration,
 ) -> Result<(), Status> {
     let is_closed = |site: &SiteCode| shared.is_closed(site);
-    let mut closed: Vec<_> = statement.sites().filter(is_closed).collect();
+    let mut closed: Vec<_> = update.sites().filter(is_closed).collect();
     if closed.is_empty() && person.refuse_mistyped().is_ok() {
         return Ok(());
     }
     match find(shared, person, deadline).await?.answer.row {
         Some(row) => {
-            let stored = Statement::of(row.entitlement);
+            let stored = RowUpdate::of(row.entitlement);
             closed.retain(|site| stored.sites().all(|own| own != *site));
         }
         None => person.refuse_mistyped()?,
@@ -231,19 +230,16 @@ async fn refuse_useless_row(
 async fn count_row(
     shared: &Shared,
     person: &Person,
-    statement: &Statement,
+    update: &RowUpdate,
     admitted: &Admitted,
 ) -> Result<(), Status> {
     let map = shared.shard_map(admitted.deadline).await?;
-    if !desk::is_counted(&map) {
-        return Ok(());
-    }
     let found = find(shared, person, admitted.deadline).await?.answer;
     let program = parse::program(&map, person.record.program.as_str())?;
     let today = parse::dates::date_at(found.now_ms, program.zone()).unwrap_or(Date::MAX);
     // A hold or a blocked card alone does not put a holder into the register.
     let stored = found.row.filter(|it| it.dated_ms.is_some());
-    let is_new = stored.is_none_or(|row| revives(&row.entitlement, statement, today));
+    let is_new = stored.is_none_or(|row| revives(&row.entitlement, update, today));
     let action = if is_new {
         DeskAction::NewRow
     } else {
@@ -254,9 +250,9 @@ async fn count_row(
         .await
 }
 
-/// Whether a statement gives a ration to a holder whose row gives none any more: a class, or more members than a holder without a row has.
-fn revives(stored: &Entitlement, statement: &Statement, today: Date) -> bool {
-    let stated = statement.applied_to(stored, today);
+/// Whether an update gives a ration to a holder whose row gives none any more: a class, or more members than a holder without a row has.
+fn revives(stored: &Entitlement, update: &RowUpdate, today: Date) -> bool {
+    let stated = update.applied_to(stored, today);
     let grows_on = |day| stored.members_on(day) == 1 && stated.members_on(day) > 1;
     let gets_members = stated.days_from(today).any(grows_on);
     stored.last_day() < today && (stated.last_day() >= today || gets_members)
@@ -293,7 +289,7 @@ pub(super) async fn block_cards(
         errors::invalid("below_serial", why)
     })?;
     let command = |citizen| {
-        GatewayCommand::BlockCards(BlockCards {
+        CommandBody::BlockCards(BlockCards {
             citizen,
             program: person.record.program,
             below_serial,
@@ -313,8 +309,6 @@ pub(super) async fn find(
     person: &Person,
     deadline: Duration,
 ) -> Result<Answered<HolderAnswer>, Status> {
-    let map = shared.shard_map(deadline).await?;
-    parse::require_version(&map, Feature::Holders.since(), "program")?;
     let query = |citizen| Query::Holder {
         citizen,
         program: person.record.program,
@@ -326,7 +320,7 @@ pub(super) async fn find(
 async fn change(
     shared: &Shared,
     person: &Person,
-    command: impl Fn(CitizenKey) -> GatewayCommand,
+    command: impl Fn(CitizenKey) -> CommandBody,
     deadline: Duration,
 ) -> Result<RowOutcome, Status> {
     let changed = shared

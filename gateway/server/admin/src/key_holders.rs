@@ -3,27 +3,25 @@
 //! No index leads from a key to its sites, so all shards search theirs. That is rare work, and finds the devices of every release.
 //! Gateways do not wait for it: they refuse a key everywhere as soon as any site feed reports it.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{collections::BTreeSet, future, time::Duration};
 
 use futures_util::{StreamExt as _, stream};
 use quorate_gateway_api::service::Shared;
-use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     admin::OtherSites,
     command::RevokeDevice,
     deferred::DeferredWrite,
     fleet::KeyHolder,
     ids::{ShardId, SiteCode},
-    limits::PAGE_ROWS_MAX,
     outcome::RevocationOutcome,
-    query::{Page, PageRequest, Query},
+    query::{Page, Query},
     shard_map::ShardMap,
     site::RevocationOrder,
 };
 use tonic::Status;
 
 use super::deferred;
-use crate::limits;
+use crate::{limits, pages};
 
 /// `site` has revoked the key already. Repeating it completes what is missing.
 pub(super) async fn revoke_elsewhere(
@@ -53,13 +51,12 @@ pub(super) async fn revoke_elsewhere(
     let usable = holders.iter().filter(|it| !it.is_revoked);
     let writes: Vec<_> = usable.map(revoke).collect();
     // A site whose shard does not answer holds up no other.
-    let mut writes = stream::iter(writes).buffer_unordered(limits::SITE_WRITES_AT_ONCE);
-    let mut failure = None;
-    while let Some(written) = writes.next().await {
-        failure = failure.or(written.err());
+    let writes = stream::iter(writes).buffer_unordered(limits::SITE_WRITES_AT_ONCE);
+    for written in writes.collect::<Vec<_>>().await {
+        written?;
     }
     let sites: BTreeSet<_> = holders.iter().map(|it| it.site_code).collect();
-    failure.map_or(Ok(()), Err)?;
+
     Ok(OtherSites {
         count: u32::try_from(sites.len()).unwrap_or(u32::MAX),
         unsearched_shards: u32::try_from(unsearched).unwrap_or(u32::MAX),
@@ -73,24 +70,15 @@ async fn search(
     public_key: [u8; 32],
     deadline: Duration,
 ) -> (Vec<KeyHolder>, usize) {
-    let shards = map.shards().iter();
-    if !Feature::KeySearch.is_on(map) {
-        return (Vec::new(), shards.len());
-    }
-    let searches = shards.map(|info| {
+    let searches = map.shards().iter().map(|info| {
         let is_lost = map.view().lacks_majority(info);
         search_shard(shared, info.shard, is_lost, public_key, deadline)
     });
     let searches: Vec<_> = searches.collect();
-    let mut results = stream::iter(searches).buffer_unordered(limits::REPORT_SHARDS_AT_ONCE);
-    let (mut holders, mut unsearched) = (Vec::new(), 0);
-    while let Some(found) = results.next().await {
-        match found {
-            Some(found) => holders.extend(found),
-            None => unsearched += 1,
-        }
-    }
-    (holders, unsearched)
+    let results = stream::iter(searches).buffer_unordered(limits::REPORT_SHARDS_AT_ONCE);
+    let found: Vec<_> = results.filter_map(future::ready).collect().await;
+    let unsearched = map.shards().len() - found.len();
+    (found.into_iter().flatten().collect(), unsearched)
 }
 
 /// Asks the leader, or any replica once the leader has not answered. `None`: none of them answers.
@@ -103,10 +91,7 @@ async fn search_shard(
 ) -> Option<Vec<KeyHolder>> {
     let (mut holders, mut after) = (Vec::new(), Vec::new());
     loop {
-        let page = PageRequest {
-            after: after.clone(),
-            rows_max: PAGE_ROWS_MAX,
-        };
+        let page = pages::request(after.clone());
         let query = Query::KeyHolders { public_key, page };
         let answer_by = deferred::step_deadline(shared, limits::DEFER_AFTER, deadline);
         let answered = if is_lost {

@@ -1,11 +1,9 @@
 //! The operators' API. No sale depends on this crate.
 //!
-//! `service` has the handlers. Each admits its call (`admit`) by the roles in the gateway's table of methods, and passes it on to the
-//! module of its subject. A call is in the audit log before it does anything. Exempt are calls that show no sales, or only totals of the
-//! whole cluster, and change nothing, such as the status: they must work while no shard does. While the shard of the log is lost, the
+//! `service` has the table of handlers. It admits each call (`admit`) by the roles in the gateway's table of methods, and passes it on
+//! to the module of its subject. A call is in the audit log before it does anything. Exempt are calls that show no sales, or only totals of
+//! the whole cluster, and change nothing, such as the status: they must work while no shard does. While the shard of the log is lost, the
 //! system shard keeps the entries (`deferred`).
-//!
-//! A call that a later one has superseded is in a `legacy.rs` below its module. `Verify` is not, because retiring a pepper uses it.
 
 #![forbid(unsafe_code)]
 
@@ -32,6 +30,7 @@ mod key_holders;
 pub mod limits;
 mod log;
 mod operations;
+mod pages;
 mod pepper;
 mod placement;
 mod portals;
@@ -42,6 +41,7 @@ mod repair;
 mod report;
 mod service;
 mod sessions;
+mod settings;
 mod site_list;
 mod sites;
 pub mod status;
@@ -49,16 +49,23 @@ mod upgrade;
 mod verify;
 mod vouchers;
 
-use std::sync::Arc;
+use std::{sync::Arc, time::Duration};
 
-use quorate_gateway_access::auth::Person;
+use futures_util::stream::BoxStream;
+use quorate_gateway_access::{auth::Person, errors};
 use quorate_gateway_api::service::Shared;
 use quorate_proto::{
     audit::pseudonym,
-    ids::{CitizenKey, ProgramId},
+    ids::{CitizenKey, ProgramId, ShardId},
+    query::{Answer, Query},
+    shard_map::ShardMap,
 };
+use tonic::Status;
 
 use admit::{Admitted, Unrecorded};
+
+/// The responses of a call that streams.
+type Responses<Response> = BoxStream<'static, Result<Response, Status>>;
 
 /// Implements `quorate.admin.v1.Admin`.
 #[derive(Clone)]
@@ -72,6 +79,24 @@ impl AdminService {
     pub fn new(shared: Arc<Shared>) -> Self {
         Self { shared }
     }
+}
+
+/// The data shards.
+fn shard_ids(map: &ShardMap) -> Vec<ShardId> {
+    map.shards().iter().map(|info| info.shard).collect()
+}
+
+/// Asks the leader of one shard among all. An error names the shard.
+async fn read_shard<T: TryFrom<Answer>>(
+    shared: &Shared,
+    shard: ShardId,
+    query: Query,
+    deadline: Duration,
+) -> Result<T, Status> {
+    let answered = shared.shards.read(shard, &query, deadline).await;
+    Ok(answered
+        .map_err(|error| errors::at_shard(error, shard, shared.env()))?
+        .answer)
 }
 
 /// A person in one program, as the audit log names them.

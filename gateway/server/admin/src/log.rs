@@ -8,7 +8,7 @@ use std::{
 };
 
 use futures_util::{
-    Stream, StreamExt as _,
+    StreamExt as _,
     stream::{self, BoxStream, SelectAll},
 };
 use quorate_gateway_access::{errors, readiness::NotReady};
@@ -26,13 +26,13 @@ use tokio::sync::Semaphore;
 use tonic::Status;
 
 use super::Admitted;
-use crate::limits;
+use crate::{Responses, Unrecorded, limits};
 
 /// The last entry that the archiver has of each shard.
-pub(super) type Positions = BTreeMap<ShardId, EntryId>;
+type Positions = BTreeMap<ShardId, EntryId>;
 
 /// The positions of a request. Refuses a cluster that cannot be archived yet.
-pub(super) fn positions(request: &FollowLogRequest, map: &ShardMap) -> Result<Positions, Status> {
+fn positions(request: &FollowLogRequest, map: &ShardMap) -> Result<Positions, Status> {
     if map.view().all_programs().next().is_none() || map.view().founding.is_none() {
         let why =
             "the cluster has no program yet, or is being restored: there is nothing to archive";
@@ -47,7 +47,7 @@ pub(super) fn positions(request: &FollowLogRequest, map: &ShardMap) -> Result<Po
 }
 
 /// The message about the cluster as a whole.
-pub(super) fn cluster(map: &ShardMap) -> FollowLogResponse {
+fn cluster(map: &ShardMap) -> FollowLogResponse {
     let cluster = FollowedCluster {
         founding: map.view().founding.map_or(0, FoundingId::get),
         shards: map.shards().iter().map(|info| info.shard.get()).collect(),
@@ -65,12 +65,19 @@ fn merged_shards(map: &ShardMap) -> impl Iterator<Item = ShardId> {
 }
 
 /// Ends only if the gateway stops, stays unready, or turns to another cluster.
-pub(super) fn follow(
-    shared: Arc<Shared>,
-    map: &ShardMap,
-    positions: Positions,
-    admitted: Admitted,
-) -> impl Stream<Item = Result<FollowLogResponse, Status>> + Send + 'static {
+pub(super) async fn follow(
+    shared: &Arc<Shared>,
+    request: FollowLogRequest,
+    call: Unrecorded,
+) -> Result<Responses<FollowLogResponse>, Status> {
+    let map = &*shared.shard_map(call.admitted.deadline).await?;
+    let positions = positions(&request, map)?;
+    if map.view().founding.map(FoundingId::get) != Some(request.founding) {
+        return Ok(stream::iter([Ok(cluster(map))]).boxed());
+    }
+    // The shards that still sell must be archived while others are lost.
+    let subject = "all shards, for an archive";
+    let admitted = call.record_if_possible(shared, subject).await?;
     let dismissal = shared.readiness.clone().dismissal();
     // An archiver that has nothing begins with a base backup, which has the shards that were merged before.
     let skipped: BTreeSet<_> = merged_shards(map)
@@ -80,7 +87,7 @@ pub(super) fn follow(
     let mut runs = SelectAll::new();
     runs.push(stream::iter(ends.collect::<Vec<_>>()).boxed());
     let following = Following {
-        shared,
+        shared: shared.clone(),
         founding: map.view().founding,
         positions,
         view_version: None,
@@ -90,10 +97,10 @@ pub(super) fn follow(
         permits: Arc::new(Semaphore::new(limits::LOG_READS_AT_ONCE)),
         _admitted: admitted,
     };
-    stream::unfold(following, |mut following| async move {
+    let runs = stream::unfold(following, |mut following| async move {
         Some((Ok(following.next().await?), following))
-    })
-    .take_until(dismissal)
+    });
+    Ok(runs.take_until(dismissal).boxed())
 }
 
 struct Following {

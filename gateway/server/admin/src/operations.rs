@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use quorate_gateway_access::errors;
-use quorate_gateway_api::{parse, service::Shared};
-use quorate_gateway_view::versions::Feature;
+use quorate_gateway_api::service::Shared;
 use quorate_proto::{
     admin::{
-        self, CancelOperationResponse, GatewayState, Health, ListOperationsResponse,
-        StartOperationRequest, StartOperationResponse,
+        self, CancelOperationRequest, CancelOperationResponse, GatewayState, Health,
+        ListOperationsRequest, ListOperationsResponse, StartOperationRequest,
+        StartOperationResponse,
     },
     cluster::SettingChange,
     ids::NodeId,
@@ -17,10 +17,11 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use super::{Admitted, program, status};
+use super::{Admitted, settings, status};
+use crate::Unrecorded;
 
 /// What an operator wants to start, as the audit log names it.
-pub(super) fn subject(request: &StartOperationRequest) -> String {
+fn subject(request: &StartOperationRequest) -> String {
     let kind = request.kind.as_ref();
     let kind = kind.and_then(OperationKind::from_contract);
     let kind = kind.map_or_else(|| "nothing".to_owned(), |kind| kind.to_string());
@@ -38,9 +39,10 @@ pub(super) fn marked_if_planned(subject: String, dry_run: bool) -> String {
 /// Starts an operation, or only plans it.
 pub(super) async fn start(
     shared: &Shared,
-    request: &StartOperationRequest,
-    admitted: &Admitted,
+    request: StartOperationRequest,
+    call: Unrecorded,
 ) -> Result<StartOperationResponse, Status> {
+    let admitted = call.record(shared, &subject(&request)).await?;
     let kind = request.kind.as_ref();
     let kind = kind.and_then(OperationKind::from_contract);
     let kind = kind.ok_or_else(|| errors::invalid("kind", "an operation is required"))?;
@@ -52,7 +54,7 @@ pub(super) async fn start(
         operator: admitted.operator.clone(),
         dry_run: request.dry_run,
     };
-    let (outcome, map) = program::decide(shared, &command, "kind", admitted.deadline).await?;
+    let (outcome, map) = settings::decide(shared, &command, "kind", admitted.deadline).await?;
     let mut operations = map.view().operations.iter().rev();
     let started = operations.find(|operation| operation.kind == kind && !request.dry_run);
     Ok(StartOperationResponse {
@@ -63,11 +65,10 @@ pub(super) async fn start(
     })
 }
 
-/// Refuses a merge during an upgrade. A gateway of an earlier release could not read the view any more.
+/// Refuses a merge while gateways run different releases.
 async fn check_can_merge(shared: &Shared, deadline: Duration) -> Result<(), Status> {
     let map = shared.shard_map(deadline).await?;
-    parse::require_version(&map, Feature::Merges.since(), "kind")?;
-    let gateways = status::get(shared, &map, deadline).await.gateways;
+    let gateways = status::collect(shared, &map, deadline).await.gateways;
     let own = gateways
         .iter()
         .find(|it| it.answering)
@@ -75,7 +76,7 @@ async fn check_can_merge(shared: &Shared, deadline: Duration) -> Result<(), Stat
     let mut running = gateways
         .iter()
         .filter(|it| it.state() != GatewayState::Gone);
-    // One that has just connected, or is of release 0.2.0, has reported no release.
+    // One that has just connected has reported no release.
     let Some(other) = running.find(|it| Some(&it.release) != own) else {
         return Ok(());
     };
@@ -88,11 +89,13 @@ async fn check_can_merge(shared: &Shared, deadline: Duration) -> Result<(), Stat
 
 pub(super) async fn cancel(
     shared: &Shared,
-    number: u64,
-    admitted: &Admitted,
+    request: CancelOperationRequest,
+    call: Unrecorded,
 ) -> Result<CancelOperationResponse, Status> {
+    let number = request.number;
+    let admitted = call.record(shared, &format!("operation {number}")).await?;
     let command = SettingChange::CancelOperation { number };
-    let map = program::propose(shared, &command, "number", admitted.deadline).await?;
+    let map = settings::propose(shared, &command, "number", admitted.deadline).await?;
     let mut operations = map.view().operations.iter();
     let cancelled = operations.find(|operation| operation.number == number);
     Ok(CancelOperationResponse {
@@ -103,11 +106,12 @@ pub(super) async fn cancel(
 /// The operations, as far as this gateway knows, and whether they can go on.
 pub(super) async fn list(
     shared: &Shared,
-    map: &ShardMap,
-    deadline: Duration,
-) -> ListOperationsResponse {
+    _: ListOperationsRequest,
+    admitted: Admitted,
+) -> Result<ListOperationsResponse, Status> {
+    let map = &*shared.shard_map(admitted.deadline).await?;
     let operations: &[Operation] = &map.view().operations;
-    let system = status::of_system(shared, map, deadline).await;
+    let system = status::of_system(shared, map, admitted.deadline).await;
     // A leader is enough: it has the votes of a majority.
     let (health, detail) = match system.leader_node {
         0 => (system.health(), system.detail),
@@ -115,11 +119,11 @@ pub(super) async fn list(
     };
     let is_connected = |node| shared.shards.nodes.is_open(node);
     let explained = |operation| explained(operation, map, is_connected);
-    ListOperationsResponse {
+    Ok(ListOperationsResponse {
         operations: operations.iter().map(explained).collect(),
         health: health.into(),
         detail,
-    }
+    })
 }
 
 /// Adds to the reason for which an operation waits that a node of that shard is down. The cluster notices this only after a minute.
@@ -150,7 +154,7 @@ mod tests {
         let map = view_with_programs(1, "demo", 2, Vec::new());
         let operation = Operation {
             number: 1,
-            kind: OperationKind::Balance,
+            kind: OperationKind::Rebalance,
             started_by: "kim".to_owned(),
             done: 0,
             left: 1,

@@ -3,9 +3,11 @@
 use quorate_gateway_access::errors;
 use quorate_gateway_api::service::Shared;
 use quorate_gateway_router::{dispatch::CallError, retry::Failure};
-use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
-    admin::{Peppers, RegisterTotals, RetirePepperRequest},
+    admin::{
+        GetPeppersRequest, GetPeppersResponse, Peppers, RegisterTotals, ReplacePepperRequest,
+        ReplacePepperResponse, RetirePepperRequest, RetirePepperResponse,
+    },
     cluster::SettingChange,
     pepper::PepperName,
     program::Program,
@@ -14,10 +16,11 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use super::{Admitted, program::propose, verify};
+use super::{Admitted, settings::propose, verify};
+use crate::Unrecorded;
 
 /// The peppers, as far as this gateway knows.
-pub(super) fn get(shared: &Shared, map: &ShardMap) -> Peppers {
+fn peppers(shared: &Shared, map: &ShardMap) -> Peppers {
     let peppers = map.view().peppers;
     let previous = peppers.and_then(|peppers| peppers.previous);
     let keys = shared.auth.keys();
@@ -31,21 +34,34 @@ pub(super) fn get(shared: &Shared, map: &ShardMap) -> Peppers {
     }
 }
 
+pub(super) async fn get(
+    shared: &Shared,
+    _: GetPeppersRequest,
+    admitted: Admitted,
+) -> Result<GetPeppersResponse, Status> {
+    let map = shared.shard_map(admitted.deadline).await?;
+    let peppers = Some(peppers(shared, &map));
+    Ok(GetPeppersResponse { peppers })
+}
+
 pub(super) async fn replace(
     shared: &Shared,
-    name: PepperName,
-    admitted: &Admitted,
-) -> Result<Peppers, Status> {
+    request: ReplacePepperRequest,
+    call: Unrecorded,
+) -> Result<ReplacePepperResponse, Status> {
+    let name = own(shared, "name", &request.name)?;
+    let admitted = call.record(shared, &format!("pepper {name}")).await?;
     let change = SettingChange::ReplacePepper {
         name,
         proposed_at_ms: 0,
     };
     let map = propose(shared, &change, "name", admitted.deadline).await?;
-    Ok(get(shared, &map))
+    let peppers = Some(peppers(shared, &map));
+    Ok(ReplacePepperResponse { peppers })
 }
 
 /// For the audit log.
-pub(super) fn describe_retirement(request: &RetirePepperRequest) -> String {
+fn describe_retirement(request: &RetirePepperRequest) -> String {
     let mut subject = "the previous pepper".to_owned();
     let (rows, blocks) = (request.abandon_rows, request.abandon_blocks);
     if rows > 0 || blocks > 0 {
@@ -59,21 +75,21 @@ pub(super) fn describe_retirement(request: &RetirePepperRequest) -> String {
 
 pub(super) async fn retire(
     shared: &Shared,
-    request: &RetirePepperRequest,
-    admitted: &Admitted,
-) -> Result<Peppers, Status> {
+    request: RetirePepperRequest,
+    call: Unrecorded,
+) -> Result<RetirePepperResponse, Status> {
+    let admitted = &call.record(shared, &describe_retirement(&request)).await?;
     let map = shared.shard_map(admitted.deadline).await?;
     let previous = map.view().peppers.and_then(|peppers| peppers.previous);
     let has_registers = map.programs().iter().any(Program::is_extended);
-    let abandons = request.abandon_sales && Feature::PepperAbandonsSales.is_on(&map);
-    let change = match previous.filter(|_| has_registers || abandons) {
+    let change = match previous.filter(|_| has_registers || request.abandon_sales) {
         None => SettingChange::RetirePepper { proposed_at_ms: 0 },
         Some(previous) => {
             // Also while it is too early, because the system shard alone decides that. The counts stay true: the previous rows are
             // frozen, and no copy is deleted.
             if has_registers {
                 let registers = count_registers(shared, &map, admitted).await?;
-                let checked = check_losses(&registers, request);
+                let checked = check_losses(&registers, &request);
                 checked.map_err(|why| errors::invalid("previous", why))?;
             }
             SettingChange::RetireCountedPepper {
@@ -84,7 +100,8 @@ pub(super) async fn retire(
         }
     };
     let map = propose(shared, &change, "previous", admitted.deadline).await?;
-    Ok(get(shared, &map))
+    let peppers = Some(peppers(shared, &map));
+    Ok(RetirePepperResponse { peppers })
 }
 
 /// The rows of all shards; an error if any shard is missing in them.
@@ -93,7 +110,7 @@ async fn count_registers(
     map: &ShardMap,
     admitted: &Admitted,
 ) -> Result<Vec<RegisterTotals>, Status> {
-    let verified = verify::verify(shared, admitted.deadline).await?;
+    let verified = verify::until(shared, admitted.deadline).await?;
     for info in map.shards() {
         let mut shards = verified.shards.iter();
         if !shards.any(|it| it.shard == info.shard.get() && it.totals.is_some()) {

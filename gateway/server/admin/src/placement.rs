@@ -11,10 +11,11 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use super::{Admitted, operations::marked_if_planned, program};
+use super::{operations::marked_if_planned, settings};
+use crate::Unrecorded;
 
 /// What an operator wants to change, as the audit log names it.
-pub(super) fn subject(request: &SetPlacementRequest) -> String {
+fn subject(request: &SetPlacementRequest) -> String {
     let change = change_of(request);
     let replicas = change.replicas.map(|count| format!("{count} replicas"));
     let leaders = change.leader_zones.map(|zones| match &*zones {
@@ -28,16 +29,17 @@ pub(super) fn subject(request: &SetPlacementRequest) -> String {
 /// Changes the goal, or only plans that.
 pub(super) async fn set(
     shared: &Shared,
-    request: &SetPlacementRequest,
-    admitted: &Admitted,
+    request: SetPlacementRequest,
+    call: Unrecorded,
 ) -> Result<SetPlacementResponse, Status> {
+    let admitted = call.record(shared, &subject(&request)).await?;
     if request.all_zones_lead && !request.leader_zones.is_empty() {
         return Err(errors::invalid(
             "all_zones_lead",
             "it contradicts `leader_zones`",
         ));
     }
-    let change = change_of(request);
+    let change = change_of(&request);
     let command = SettingChange::ChangeGoal {
         change: change.clone(),
         operator: admitted.operator.clone(),
@@ -47,20 +49,20 @@ pub(super) async fn set(
     if let Some(view) = before.as_ref().map(|map| map.view()) {
         check_can_shrink(view, &change, |node| shared.shards.nodes.is_open(node))?;
     }
-    let (outcome, map) = program::decide(shared, &command, "placement", admitted.deadline).await?;
+    let (outcome, map) = settings::decide(shared, &command, "placement", admitted.deadline).await?;
     let view = map.view();
-    // A balance without steps has ended at once. One that had ended before is not this call's.
+    // Return the rebalance only if this call started it, or if it is still running.
     let is_new = before.is_none_or(|before| before.view().goal != view.goal);
     let mut operations = view.operations.iter().rev();
-    let balance = operations.find(|it| it.kind == OperationKind::Balance);
-    let balance = balance.filter(|it| !request.dry_run && (is_new || it.result.is_none()));
+    let rebalance = operations.find(|it| it.kind == OperationKind::Rebalance);
+    let rebalance = rebalance.filter(|it| !request.dry_run && (is_new || it.result.is_none()));
     Ok(SetPlacementResponse {
         placement: Some(
             change
                 .applied_to(view.goal.clone().unwrap_or_default())
                 .into(),
         ),
-        operation: balance.map(admin::Operation::from),
+        operation: rebalance.map(admin::Operation::from),
         moves: outcome.plan.moves.into_iter().map(Into::into).collect(),
     })
 }

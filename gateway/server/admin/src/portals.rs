@@ -4,7 +4,7 @@ use quorate_gateway_access::errors;
 use quorate_gateway_api::{parse, service::Shared};
 use quorate_link::identity::is_peer_name;
 use quorate_proto::{
-    admin,
+    admin::{self, ListPortalsResponse, SetPortalRequest, SetPortalResponse},
     cluster::SettingChange,
     ids::{ClassId, ProgramId},
     limits::MEMBERS_MAX,
@@ -13,24 +13,26 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use super::{Unrecorded, program};
+use super::{Unrecorded, settings};
 
-pub(super) fn list(map: &ShardMap) -> Vec<admin::Portal> {
+pub(super) fn list(map: &ShardMap) -> ListPortalsResponse {
     let message = |portal: &Portal| admin::Portal {
         name: portal.name.clone(),
         program: portal.program.to_string(),
         classes: portal.classes.iter().map(ToString::to_string).collect(),
         members_max: portal.members_max.into(),
     };
-    map.view().portals.iter().map(message).collect()
+    let portals = map.view().portals.iter().map(message).collect();
+    ListPortalsResponse { portals }
 }
 
 /// Records a permission in the audit log, and sets it.
 pub(super) async fn set(
     shared: &Shared,
-    message: &admin::Portal,
+    request: SetPortalRequest,
     call: Unrecorded,
-) -> Result<(), Status> {
+) -> Result<SetPortalResponse, Status> {
+    let message = &request.portal.unwrap_or_default();
     let deadline = call.admitted.deadline;
     let portal = read(message, &*shared.shard_map(deadline).await?)?;
     let classes: Vec<_> = portal.classes.iter().map(ClassId::as_str).collect();
@@ -39,10 +41,10 @@ pub(super) async fn set(
         classes => format!("members up to {}, classes {classes}", portal.members_max),
     };
     let subject = format!("{} in program {}: {what}", portal.name, portal.program);
-    call.record(shared, &subject).await?;
+    let _admitted = call.record(shared, &subject).await?;
     let change = SettingChange::SetPortal(portal);
-    let proposed = program::propose(shared, &change, "portal", deadline);
-    proposed.await.map(drop)
+    settings::propose(shared, &change, "portal", deadline).await?;
+    Ok(SetPortalResponse {})
 }
 
 fn read(message: &admin::Portal, map: &ShardMap) -> Result<Portal, Status> {

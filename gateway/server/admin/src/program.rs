@@ -1,61 +1,39 @@
 //! Programs, and what their shadow rules would have decided.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{collections::BTreeMap, time::Duration};
 
-use futures_util::{StreamExt as _, stream};
+use futures_util::{Stream, StreamExt as _, stream};
 use quorate_gateway_access::errors;
 use quorate_gateway_api::{answers, parse, service::Shared};
-use quorate_gateway_router::nodes::SystemError;
-use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     admin::{
-        self, GetShadowCountsRequest, GetShadowCountsResponse, ListProgramsResponse,
-        PutProgramRequest, PutProgramResponse, RemoveProgramResponse, SetDefaultProgramResponse,
+        self, GetProgramVersionRequest, GetProgramVersionResponse, GetShadowCountsRequest,
+        GetShadowCountsResponse, ListProgramsResponse, PutProgramRequest, PutProgramResponse,
+        RemoveProgramRequest, RemoveProgramResponse, SetDefaultProgramRequest,
+        SetDefaultProgramResponse,
     },
-    cluster::{ProtectedChange, SettingChange, SystemOutcome},
+    cluster::ProtectedChange,
     command::RecordSlip,
     counts::{ShadowCounts, ShadowRow},
     ids::RuleId,
     program::Program,
-    query::Query,
+    query::{Answer, Query},
     shard_map::ShardMap,
     time::timestamp,
 };
 use tonic::Status;
 
 use super::{Admitted, awaited, changes};
-use crate::limits;
-
-/// What the audit log says that a request is about.
-pub(super) fn subject(request: Option<&PutProgramRequest>) -> String {
-    let program = request.and_then(|it| it.program.as_ref());
-    format!("program {}", program.map_or("", |it| &it.id))
-}
-
-/// As [`put`], for a caller that may not know supplements, and would drop the stored one without noticing.
-pub(super) async fn put_plain(
-    shared: &Shared,
-    request: PutProgramRequest,
-    admitted: &Admitted,
-) -> Result<PutProgramResponse, Status> {
-    let map = shared.shard_map(admitted.deadline).await?;
-    let id = request.program.as_ref().and_then(|it| it.id.parse().ok());
-    let stored = id.and_then(|id| map.program(&id));
-    if stored.and_then(Program::supplement).is_some() {
-        let why = "the stored program has `own_site`, which this call would drop: use a quorate of the gateway's version, or \
-                   the call PutSupplementedProgram";
-        return Err(errors::invalid("program", why));
-    }
-    put(shared, request, None, admitted).await
-}
+use crate::{Unrecorded, limits, shard_ids};
 
 /// Adds a program or its next version.
 pub(super) async fn put(
     shared: &Shared,
     request: PutProgramRequest,
-    supplement: Option<&admin::ProgramSupplement>,
-    admitted: &Admitted,
+    call: Unrecorded,
 ) -> Result<PutProgramResponse, Status> {
+    let id = request.program.as_ref().map_or("", |program| &program.id);
+    let admitted = &call.record(shared, &format!("program {id}")).await?;
     let mut program = request
         .program
         .ok_or_else(|| errors::invalid("program", "a program is required"))?;
@@ -68,17 +46,19 @@ pub(super) async fn put(
         let schemes = stored.id_schemes().iter();
         program.id_schemes = schemes.map(ToString::to_string).collect();
     }
-    if program.erase_after_days.is_some() {
-        parse::require_version(
-            &map,
-            Feature::ErasurePeriods.since(),
-            "program.erase_after_days",
-        )?;
-    } else {
+    if program.erase_after_days.is_none() {
         // A client that does not know the field must not shorten the period.
         program.erase_after_days = stored.and_then(Program::erase_after_days).map(u32::from);
     }
-    let mut program = Program::from_contract(program, supplement)
+    if request.supplement.is_none() && stored.and_then(Program::supplement).is_some() {
+        let why = "the stored program has `own_site`, which a request without `supplement` would drop: use a quorate of the \
+                   gateway's version";
+        return Err(errors::invalid("program", why));
+    }
+    let supplement = request
+        .supplement
+        .filter(|supplement| !supplement.rules.is_empty());
+    let mut program = Program::from_contract(program, supplement.as_ref())
         .map_err(|error| errors::invalid(&error.field, error.to_string()))?;
     if let Some(stored) = stored {
         program = program.without_rules_dropped_from(stored, shared.env().unix_ms());
@@ -104,11 +84,13 @@ pub(super) async fn put(
 /// Chooses the program that is meant where none is named.
 pub(super) async fn set_default(
     shared: &Shared,
-    id: &str,
-    admitted: &Admitted,
+    request: SetDefaultProgramRequest,
+    call: Unrecorded,
 ) -> Result<SetDefaultProgramResponse, Status> {
+    let subject = format!("program {}", request.program);
+    let admitted = &call.record(shared, &subject).await?;
     let before = shared.shard_map(admitted.deadline).await?;
-    let program = parse::program(&before, id)?.id();
+    let program = parse::program(&before, &request.program)?.id();
     let change = ProtectedChange::DefaultProgram { program };
     let map = changes::propose_protected(shared, &change, "program", admitted).await?;
     Ok(SetDefaultProgramResponse {
@@ -120,15 +102,17 @@ pub(super) async fn set_default(
 /// Removes a program that has ended, unless one of its paper sales still waits for a decision.
 pub(super) async fn remove(
     shared: &Shared,
-    id: &str,
-    admitted: &Admitted,
+    request: RemoveProgramRequest,
+    call: Unrecorded,
 ) -> Result<RemoveProgramResponse, Status> {
+    let subject = format!("program {}", request.program);
+    let admitted = &call.record(shared, &subject).await?;
     let before = shared.shard_map(admitted.deadline).await?;
     let mut removed = before.view().removed_programs.iter();
-    if removed.any(|program| program.id().as_str() == id) {
+    if removed.any(|program| program.id().as_str() == request.program) {
         return Ok(RemoveProgramResponse::default());
     }
-    let program = parse::program(&before, id)?.id();
+    let program = parse::program(&before, &request.program)?.id();
     let is_its = |slip: &RecordSlip| slip.sale.program == program;
     let slips = awaited::find(shared, &before, is_its, admitted.deadline).await?;
     if !slips.is_empty() {
@@ -149,82 +133,29 @@ fn default_id(map: &ShardMap) -> String {
     default.map(|it| it.id().to_string()).unwrap_or_default()
 }
 
-/// Sends a command to the system shard, and waits for the view that contains its change. If the command is refused, the
-/// error names `field`.
-pub(super) async fn propose(
-    shared: &Shared,
-    command: &SettingChange,
-    field: &str,
-    deadline: Duration,
-) -> Result<Arc<ShardMap>, Status> {
-    let decided = decide(shared, command, field, deadline).await;
-    decided.map(|(_, map)| map)
-}
-
-/// As [`propose`]. Also returns the outcome.
-pub(super) async fn decide(
-    shared: &Shared,
-    command: &SettingChange,
-    field: &str,
-    deadline: Duration,
-) -> Result<(SystemOutcome, Arc<ShardMap>), Status> {
-    let directory = &shared.shards.directory;
-    let time_left = || deadline.saturating_sub(shared.env().monotonic());
-    let proposed = shared.shards.nodes.propose(command, time_left()).await;
-    let outcome = proposed.map_err(|error| match error {
-        SystemError::Refused(why) => errors::invalid(field, why),
-        SystemError::Unavailable => errors::unavailable(shared.env()),
-        SystemError::OutcomeUnknown => errors::outcome_unknown(None),
-    })?;
-
-    // It is recorded. The view with its version will arrive soon.
-    loop {
-        let seen = directory.revision();
-        if let Some(map) = directory.view()
-            && map.version() >= outcome.view_version
-        {
-            return Ok((outcome, map));
-        }
-        let changed = directory.changed_since(seen);
-        if shared.env().timeout(time_left(), changed).await.is_err() {
-            return Err(errors::outcome_unknown(None));
-        }
-    }
-}
-
 /// Every program, as far as this gateway knows.
 pub(super) fn list(map: &ShardMap) -> ListProgramsResponse {
+    let (programs, removed) = (map.programs(), &map.view().removed_programs);
+    let removed_at_ms = removed
+        .last()
+        .and_then(|last| last.to_draft().removed_at_ms);
     ListProgramsResponse {
-        programs: map.programs().iter().map(admin::Program::from).collect(),
-        supplements: map
-            .programs()
-            .iter()
-            .filter_map(Program::supplement)
-            .collect(),
+        programs: programs.iter().map(admin::Program::from).collect(),
+        supplements: programs.iter().filter_map(Program::supplement).collect(),
         default_program: default_id(map),
         sales_abandoned_before: map.view().sales_abandoned_before_ms.map(timestamp),
-        last_removed_at: map
-            .view()
-            .removed_programs
-            .last()
-            .and_then(|it| it.to_draft().removed_at_ms)
-            .map(timestamp),
-        removed_programs: map
-            .view()
-            .removed_programs
-            .iter()
-            .map(admin::Program::from)
-            .collect(),
+        last_removed_at: removed_at_ms.map(timestamp),
+        removed_programs: removed.iter().map(admin::Program::from).collect(),
     }
 }
 
 /// One version of a program. A shard that was unreachable for a while may have missed it, so shards are asked until one has it.
 pub(super) async fn version(
     shared: &Shared,
-    map: &ShardMap,
-    request: &admin::GetProgramVersionRequest,
-    deadline: Duration,
-) -> Result<admin::GetProgramVersionResponse, Status> {
+    request: GetProgramVersionRequest,
+    admitted: Admitted,
+) -> Result<GetProgramVersionResponse, Status> {
+    let map = &*shared.shard_map(admitted.deadline).await?;
     let (present, version) = (parse::program(map, &request.program)?, request.version);
     let response = |program: Option<&Program>| admin::GetProgramVersionResponse {
         program: program.map(admin::Program::from),
@@ -233,51 +164,53 @@ pub(super) async fn version(
     if version == present.version() {
         return Ok(response(Some(present)));
     }
-    parse::require_version(map, Feature::ProgramHistory.since(), "version")?;
+
     let program = present.id();
     let query = Query::ProgramVersion { program, version };
-    let shards: Vec<_> = map.shards().iter().map(|info| info.shard).collect();
-    let ask = |shard| {
-        let shards = &shared.shards;
-        shards.read::<Option<Program>>(shard, &query, deadline)
-    };
-    let mut answers = stream::iter(shards)
-        .map(ask)
-        .buffer_unordered(limits::REPORT_SHARDS_AT_ONCE);
+    let mut answers = ask_all::<Option<Program>>(shared, map, &query, admitted.deadline);
     let mut failure = None;
     while let Some(answered) = answers.next().await {
-        match answered.map(|it| it.answer) {
+        match answered {
             Ok(Some(found)) => return Ok(response(Some(&found))),
             Ok(None) => {}
-            Err(error) => failure = Some(errors::call(error, None, shared.env())),
+            Err(status) => failure = Some(status),
         }
     }
     failure.map_or_else(|| Ok(response(None)), Err)
 }
 
+/// The answer of each data shard, in any order.
+fn ask_all<T: TryFrom<Answer>>(
+    shared: &Shared,
+    map: &ShardMap,
+    query: &Query,
+    deadline: Duration,
+) -> impl Stream<Item = Result<T, Status>> {
+    let ask =
+        move |shard| async move { Ok(shared.read(shard, query.clone(), deadline).await?.answer) };
+    stream::iter(shard_ids(map))
+        .map(ask)
+        .buffer_unordered(limits::REPORT_SHARDS_AT_ONCE)
+}
+
 /// Sums the counts of all shards. A shard that does not answer is missing from `shards_counted`.
 pub(super) async fn shadow_counts(
     shared: &Shared,
-    map: &ShardMap,
-    request: &GetShadowCountsRequest,
-    deadline: Duration,
+    request: GetShadowCountsRequest,
+    call: Unrecorded,
 ) -> Result<GetShadowCountsResponse, Status> {
+    let subject = format!("program {}", request.program);
+    let admitted = call.record(shared, &subject).await?;
+    let map = &*shared.shard_map(admitted.deadline).await?;
     let program = parse::program(map, &request.program)?.id();
     let query = Query::Shadow { program };
-    let shards: Vec<_> = map.shards().iter().map(|info| info.shard).collect();
-    let answers = stream::iter(shards)
-        .map(|shard| {
-            shared
-                .shards
-                .read::<Vec<ShadowRow>>(shard, &query, deadline)
-        })
-        .buffer_unordered(limits::REPORT_SHARDS_AT_ONCE);
+    let answers = ask_all::<Vec<ShadowRow>>(shared, map, &query, admitted.deadline);
     let answers: Vec<_> = answers.collect().await;
     let mut shards_counted = 0;
     let mut rules: BTreeMap<RuleId, ShadowCounts> = BTreeMap::new();
-    for answered in answers.into_iter().flatten() {
+    for rows in answers.into_iter().flatten() {
         shards_counted += 1;
-        for row in answered.answer {
+        for row in rows {
             rules.entry(row.rule).or_default().add(&row.counts);
         }
     }

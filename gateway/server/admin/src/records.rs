@@ -3,19 +3,21 @@
 //! Operators see a holder only by the pseudonym of the audit log, never by the key. So a record is found by its name in the lists
 //! of the shards.
 
-use std::{sync::Arc, time::Duration};
+use std::{pin::pin, sync::Arc, time::Duration};
 
-use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_gateway_access::{auth::Person, errors};
 use quorate_gateway_api::{parse, service::Shared};
 use quorate_link::ClearId;
 use quorate_proto::{
-    admin::{self, ListSetAsideResponse, RebuildRecordsRequest},
+    admin::{
+        self, ListSetAsideRequest, ListSetAsideResponse, RebuildRecordsRequest,
+        RebuildRecordsResponse,
+    },
     audit::pseudonym_digits,
-    command::GatewayCommand,
+    command::CommandBody,
     ids::{CitizenKey, ProgramId, ShardId},
-    limits::PAGE_ROWS_MAX,
-    query::{Page, PageRequest, Query},
+    query::Query,
     set_aside::{RecordName, SetAsideRecord},
     shard_map::ShardMap,
     time::timestamp,
@@ -23,10 +25,10 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::report::Report;
-use crate::limits;
+use crate::{Responses, Unrecorded, limits, pages, read_shard};
 
 /// The records that a request names.
-pub(super) enum Wanted {
+enum Wanted {
     /// Those of a person, under both peppers.
     Person(Box<Person>),
     /// Those that the shards list. `None`: any.
@@ -37,11 +39,14 @@ pub(super) enum Wanted {
 }
 
 /// The records of all shards, page by page.
-pub(super) fn list(
-    report: Arc<Report>,
-) -> impl Stream<Item = Result<ListSetAsideResponse, Status>> + Send + 'static {
+pub(super) async fn list(
+    shared: &Arc<Shared>,
+    _: ListSetAsideRequest,
+    call: Unrecorded,
+) -> Result<Responses<ListSetAsideResponse>, Status> {
+    let report = Report::begin(shared, call, "all shards").await?;
     let pages = report.rows::<SetAsideRecord>(Query::SetAside);
-    pages.map_ok(|(shard, rows)| {
+    let pages = pages.map_ok(|(shard, rows)| {
         let records = rows.into_iter().map(|record| admin::SetAsideRecord {
             name: pseudonym_digits(&record.name.citizen),
             program: record.name.program.to_string(),
@@ -52,11 +57,24 @@ pub(super) fn list(
         ListSetAsideResponse {
             records: records.collect(),
         }
-    })
+    });
+    Ok(pages.boxed())
+}
+
+pub(super) async fn rebuild(
+    shared: &Shared,
+    id: Option<ClearId>,
+    request: RebuildRecordsRequest,
+    call: Unrecorded,
+) -> Result<RebuildRecordsResponse, Status> {
+    let wanted = Wanted::read(shared, id, request, call.admitted.deadline).await?;
+    let admitted = call.record(shared, &wanted.subject()).await?;
+    let rebuilt = rebuild_wanted(shared, &wanted, admitted.deadline).await?;
+    Ok(RebuildRecordsResponse { rebuilt })
 }
 
 /// Returns how many of the records were set aside.
-pub(super) async fn rebuild(
+async fn rebuild_wanted(
     shared: &Shared,
     wanted: &Wanted,
     deadline: Duration,
@@ -95,7 +113,7 @@ pub(super) async fn rebuild(
 
 impl Wanted {
     /// `id` was taken out of the request.
-    pub(super) async fn read(
+    async fn read(
         shared: &Shared,
         id: Option<ClearId>,
         request: RebuildRecordsRequest,
@@ -125,7 +143,7 @@ impl Wanted {
     }
 
     /// For the audit log. One that starts with "person" is erased in time.
-    pub(super) fn subject(&self) -> String {
+    fn subject(&self) -> String {
         let (name, program) = match self {
             Self::Person(person) => return super::subject(person),
             Self::Listed { name, program } => (name.as_ref(), program),
@@ -169,24 +187,20 @@ async fn rebuild_listed(
     is_wanted: &(impl Fn(&RecordName) -> bool + Sync),
     deadline: Duration,
 ) -> Result<u64, Status> {
-    let (mut rebuilt, mut next) = (0, Some(Vec::new()));
-    while let Some(after) = next {
-        let query = Query::SetAside(PageRequest {
-            after,
-            rows_max: PAGE_ROWS_MAX,
-        });
-        let page = shared
-            .shards
-            .read::<Page<SetAsideRecord>>(shard, &query, deadline);
-        let page = page.await;
-        let page = page.map_err(|error| errors::at_shard(error, shard, shared.env()))?;
-        for record in page.answer.rows {
-            if is_wanted(&record.name) {
-                rebuild_one(shared, record.name, deadline).await?;
+    let mut pages = pin!(pages::all(|page| read_shard(
+        shared,
+        shard,
+        Query::SetAside(page),
+        deadline
+    )));
+    let mut rebuilt = 0;
+    while let Some(records) = pages.try_next().await? {
+        for SetAsideRecord { name, .. } in records {
+            if is_wanted(&name) {
+                rebuild_one(shared, name, deadline).await?;
                 rebuilt += 1;
             }
         }
-        next = Some(page.answer.next).filter(|next| !next.is_empty());
     }
     Ok(rebuilt)
 }
@@ -196,7 +210,7 @@ async fn rebuild_one(
     record: RecordName,
     deadline: Duration,
 ) -> Result<(), Status> {
-    let command = GatewayCommand::RebuildRecord(record);
+    let command = CommandBody::RebuildRecord(record);
     let written = shared.write::<()>(record.citizen, command, None, deadline);
     written.await.map(drop)
 }

@@ -5,31 +5,20 @@
 //! | [`imports`] | begins and lists imports, and sets their guards |
 //! | [`numbered`] | plans or writes the rows of an import |
 //! | [`scan`] | counts a register, ends the holders that a file lacks, and undoes an import |
-//! | [`legacy`] | the superseded call that writes rows without a number |
 
 mod batch;
 pub(super) mod imports;
-pub(super) mod legacy;
 pub(super) mod numbered;
 pub(super) mod own_sites;
 pub(super) mod scan;
 mod sender;
 
-use futures_util::{
-    StreamExt as _,
-    stream::{BoxStream, unfold},
-};
 use jiff::civil::Date;
 use quorate_gateway_access::errors;
 use quorate_gateway_api::parse;
 use quorate_gateway_view::versions::Feature;
-use quorate_link::Env;
 use quorate_proto::{program::Program, shard_map::ShardMap};
 use tonic::Status;
-
-use crate::limits;
-
-type Responses<Response> = BoxStream<'static, Result<Response, Status>>;
 
 /// The program with this id, if it has a register.
 pub(super) fn program<'m>(map: &'m ShardMap, id: &str) -> Result<&'m Program, Status> {
@@ -41,15 +30,9 @@ pub(super) fn program<'m>(map: &'m ShardMap, id: &str) -> Result<&'m Program, St
     Ok(program)
 }
 
-/// The field of the log for that of a request. Earlier cluster versions have no such field, and always end unlisted holders.
+/// The field of the log for that of a request. Cluster version 8 has no such field, and always ends unlisted holders.
 fn ends_unlisted(is_asked: bool, map: &ShardMap) -> Option<bool> {
     (is_asked && Feature::UnlistedHolders.is_on(map)).then_some(true)
-}
-
-/// The same, for a call that needs numbered imports.
-pub(super) fn numbered_program<'m>(map: &'m ShardMap, id: &str) -> Result<&'m Program, Status> {
-    parse::require_version(map, Feature::NumberedImports.since(), "program")?;
-    program(map, id)
 }
 
 /// The start of the file's day. A date in the future would make every file until then outdated.
@@ -68,20 +51,4 @@ fn start_ms(date: Option<Date>, program: &Program, now_ms: i64) -> Result<i64, S
 pub(super) fn day(program: &Program, at_ms: i64) -> Date {
     let at = jiff::Timestamp::from_millisecond(at_ms).unwrap_or_default();
     program.zone().to_datetime(at).date()
-}
-
-fn with_heartbeats<Response: Send + 'static>(
-    responses: Responses<Response>,
-    heartbeat: fn() -> Response,
-    env: Env,
-) -> Responses<Response> {
-    let responses = unfold((responses, env), move |(mut responses, env)| async move {
-        let interval = limits::REGISTER_HEARTBEAT_INTERVAL;
-        let response = match env.timeout(interval, responses.next()).await {
-            Ok(response) => response?,
-            Err(_silent) => Ok(heartbeat()),
-        };
-        Some((response, (responses, env)))
-    });
-    responses.boxed()
 }

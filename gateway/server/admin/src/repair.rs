@@ -1,17 +1,15 @@
 //! Passes an operator's repair on to the nodes, and mends it when the lost nodes return (`docs/internals/adr/0031`).
 
-use std::time::Duration;
-
 use quorate_gateway_access::errors;
 use quorate_gateway_api::service::Shared;
 use quorate_gateway_router::{dispatch::Answered, nodes::repair::RepairError};
 use quorate_proto::{
     admin::{
         MendRepairRequest, MendRepairResponse, PlanRepairRequest, PlanRepairResponse,
-        RefillShardRequest, RepairShardsRequest, RepairShardsResponse,
+        RefillShardRequest, RefillShardResponse, RepairShardsRequest, RepairShardsResponse,
     },
     audit::OperatorAction,
-    command::GatewayCommand,
+    command::CommandBody,
     deferred::DeferredWrite,
     encoding,
     ids::ShardId,
@@ -19,7 +17,7 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use crate::{AdminService, Admitted, deferred, limits};
+use crate::{AdminService, Admitted, Unrecorded, deferred, limits};
 
 impl AdminService {
     /// Records the sales that nodes have kept, without waiting for an operator. `gateway` is this gateway's name. Never returns.
@@ -69,10 +67,10 @@ impl AdminService {
 
 pub(super) async fn plan(
     shared: &Shared,
-    request: &PlanRepairRequest,
-    deadline: Duration,
+    request: PlanRepairRequest,
+    admitted: Admitted,
 ) -> Result<PlanRepairResponse, Status> {
-    shared.shard_map(deadline).await?;
+    shared.shard_map(admitted.deadline).await?;
     let named: Vec<ShardId> = request.shards.iter().copied().map(ShardId).collect();
     let planned = shared.shards.nodes.plan_repair(&named).await;
     planned.map_err(|error| status(error, shared))
@@ -81,9 +79,10 @@ pub(super) async fn plan(
 /// The repair writes its entries of the audit log itself, together with the change: the shard of the log may be among the lost ones.
 pub(super) async fn repair(
     shared: &Shared,
-    request: &RepairShardsRequest,
-    admitted: &Admitted,
+    request: RepairShardsRequest,
+    call: Unrecorded,
 ) -> Result<RepairShardsResponse, Status> {
+    let admitted = call.admitted;
     let nodes = &shared.shards.nodes;
     let repaired = nodes.repair(&request.shards, &admitted.operator, admitted.deadline);
     repaired.await.map_err(|error| status(error, shared))
@@ -92,12 +91,13 @@ pub(super) async fn repair(
 /// A shard takes rows only after a repair that is in the audit log, so the steps have no entries.
 pub(super) async fn refill(
     shared: &Shared,
-    request: &RefillShardRequest,
-    deadline: Duration,
-) -> Result<(), Status> {
+    request: RefillShardRequest,
+    call: Unrecorded,
+) -> Result<RefillShardResponse, Status> {
+    let admitted = call.admitted;
     let step = encoding::decode("step", &request.step);
     let step: Refill = step.map_err(|error| errors::invalid("step", error.to_string()))?;
-    let map = shared.shard_map(deadline).await?;
+    let map = shared.shard_map(admitted.deadline).await?;
     if let Some(shard) = step
         .predecessors
         .iter()
@@ -108,22 +108,25 @@ pub(super) async fn refill(
             format!("shard {shard} was not merged"),
         ));
     }
-    let (shard, command) = (ShardId(request.shard), GatewayCommand::Refill(step));
-    let _: Answered<()> = shared.write(shard, command, None, deadline).await?;
-    Ok(())
+    let (shard, command) = (ShardId(request.shard), CommandBody::Refill(step));
+    let _: Answered<()> = shared
+        .write(shard, command, None, admitted.deadline)
+        .await?;
+    Ok(RefillShardResponse {})
 }
 
 pub(super) async fn mend(
     shared: &Shared,
-    request: &MendRepairRequest,
-    deadline: Duration,
+    request: MendRepairRequest,
+    call: Unrecorded,
 ) -> Result<MendRepairResponse, Status> {
-    let mended = shared.shards.mend_repair(request, deadline).await;
+    let admitted = call.record(shared, &describe_mending(&request)).await?;
+    let mended = shared.shards.mend_repair(&request, admitted.deadline).await;
     mended.map_err(|error| status(error, shared))
 }
 
 /// For the audit log.
-pub(super) fn describe_mending(request: &MendRepairRequest) -> String {
+fn describe_mending(request: &MendRepairRequest) -> String {
     let verb = match (request.dry_run, request.discard) {
         (true, _) => "list",
         (false, true) => "discard",

@@ -3,20 +3,19 @@
 //! A report is complete or ends with an error that names the shard. If shards were split or merged in the meantime, rows
 //! may be missing, so it ends with an error too.
 
-mod daily;
-mod flagged;
-mod help_desk;
-mod sites;
-mod unsettled;
+pub(super) mod daily;
+pub(super) mod flagged;
+pub(super) mod help_desk;
+pub(super) mod sites;
+pub(super) mod unsettled;
 
 use std::{sync::Arc, time::Duration};
 
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, future, stream};
 use quorate_gateway_access::errors;
-use quorate_gateway_api::service::Shared;
+use quorate_gateway_api::{parse, service::Shared};
 use quorate_proto::{
-    ids::{Epoch, ShardId},
-    limits::PAGE_ROWS_MAX,
+    ids::{Epoch, ShardId, SiteCode},
     query::{Answer, Page, PageRequest, Query},
     shard_map::ShardMap,
     status::{ErrorReason, to_status},
@@ -24,36 +23,35 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::Admitted;
-use crate::limits;
-
-pub(super) use daily::{Days, daily};
-pub(super) use flagged::{irregular, over_quota, read_range};
-pub(super) use help_desk::help_desk;
-pub(super) use sites::sites;
-pub(super) use unsettled::unsettled;
+use crate::{Unrecorded, limits, pages, shard_ids};
 
 /// A report in progress.
 pub(super) struct Report {
     shared: Arc<Shared>,
     admitted: Admitted,
-    /// The shards when it started.
-    shards: Vec<(ShardId, Epoch)>,
-    /// The programs when it started.
-    map: ShardMap,
+    /// The shards and the programs when it started.
+    map: Arc<ShardMap>,
 }
 
 impl Report {
-    pub(super) fn new(shared: Arc<Shared>, admitted: Admitted, map: &ShardMap) -> Arc<Report> {
-        Arc::new(Report {
-            shared,
+    /// Adds the call to the audit log, and notes the shards.
+    pub(super) async fn begin(
+        shared: &Arc<Shared>,
+        call: Unrecorded,
+        subject: &str,
+    ) -> Result<Arc<Self>, Status> {
+        let admitted = call.record(shared, subject).await?;
+        let map = shared.shard_map(admitted.deadline).await?;
+        Ok(Arc::new(Self {
+            shared: shared.clone(),
             admitted,
-            shards: shards_of(map),
-            map: map.clone(),
-        })
+
+            map,
+        }))
     }
 
     fn shards(&self) -> Vec<ShardId> {
-        self.shards.iter().map(|(shard, _)| *shard).collect()
+        shard_ids(&self.map)
     }
 
     fn deadline(&self) -> Duration {
@@ -68,36 +66,22 @@ impl Report {
     where
         Page<Row>: TryFrom<Answer>,
     {
-        let query = move |after| {
-            query(PageRequest {
-                after,
-                rows_max: PAGE_ROWS_MAX,
-            })
-        };
-        let (reader, checker) = (self.clone(), self.clone());
+        let checker = self.clone();
         // Reads the first pages of several shards at once; most shards have only one.
-        let first_pages = stream::iter(self.shards())
-            .map(move |shard| {
-                let report = reader.clone();
-                async move {
-                    let first: Page<Row> = report.page(shard, &query(Vec::new())).await?;
-                    Ok::<_, Status>((shard, first))
-                }
-            })
-            .buffered(limits::REPORT_SHARDS_AT_ONCE);
-        let pages = first_pages.map_ok(move |(shard, first)| {
-            let start = (self.clone(), first.next);
-            let rest = stream::try_unfold(start, move |(report, next)| async move {
-                if next.is_empty() {
-                    return Ok::<_, Status>(None);
-                }
-                let page: Page<Row> = report.page(shard, &query(next)).await?;
-                Ok(Some(((shard, page.rows), (report, page.next))))
+        let first_pages = stream::iter(self.shards()).map(move |shard| {
+            let report = self.clone();
+            let pages = pages::all(move |page| {
+                let report = report.clone();
+                async move { report.page::<Row>(shard, &query(page)).await }
             });
-            stream::once(future::ready(Ok((shard, first.rows)))).chain(rest)
+            pages
+                .map_ok(move |rows| (shard, rows))
+                .boxed()
+                .into_future()
         });
-        let pages = pages
-            .try_flatten()
+        let pages = first_pages
+            .buffered(limits::REPORT_SHARDS_AT_ONCE)
+            .flat_map(|(first, rest)| stream::iter(first).chain(rest))
             .try_filter(|(_, rows)| future::ready(!rows.is_empty()));
         let end = stream::once(async move { checker.check_whole().await });
         pages.chain(end.filter_map(|checked| future::ready(checked.err().map(Err))))
@@ -124,7 +108,7 @@ impl Report {
     /// Fails if the shards are not those of the start.
     async fn check_whole(&self) -> Result<(), Status> {
         let map = self.shared.shard_map(self.deadline()).await?;
-        if shards_of(&map) == self.shards {
+        if shards_of(&map) == shards_of(&self.map) {
             return Ok(());
         }
         let message =
@@ -142,4 +126,12 @@ impl Report {
 fn shards_of(map: &ShardMap) -> Vec<(ShardId, Epoch)> {
     let shards = map.shards().iter();
     shards.map(|shard| (shard.shard, shard.epoch)).collect()
+}
+
+/// The site of a report, and how the audit log names it. An empty code means all sites.
+fn site_or_all(code: &str) -> Result<(Option<SiteCode>, String), Status> {
+    if code.is_empty() {
+        return Ok((None, "all sites".to_owned()));
+    }
+    Ok((Some(parse::site_code(code)?), format!("site {code}")))
 }

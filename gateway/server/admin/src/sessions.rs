@@ -1,6 +1,6 @@
 //! How many terminals of a site may be logged in at the same time.
 
-use std::{num::NonZeroU32, time::Duration};
+use std::num::NonZeroU32;
 
 use quorate_gateway_access::errors;
 use quorate_gateway_api::{parse, service::Shared};
@@ -10,22 +10,29 @@ use quorate_proto::{
         ListSessionLimitsResponse, SessionLimit,
     },
     cluster::SettingChange,
-    command::GatewayCommand,
+    command::CommandBody,
     ids::SiteType,
     outcome::SessionOutcome,
     shard_map::ShardMap,
 };
 use tonic::Status;
 
-use super::program;
+use super::settings;
+use crate::Unrecorded;
 
 /// Sets the limit of a site type, or only returns what that would change.
 pub(super) async fn limit(
     shared: &Shared,
-    map: &ShardMap,
-    request: &LimitSessionsRequest,
-    deadline: Duration,
+    request: LimitSessionsRequest,
+    call: Unrecorded,
 ) -> Result<LimitSessionsResponse, Status> {
+    let most = request
+        .terminals_max
+        .map_or_else(|| "any number of".to_owned(), |most| most.to_string());
+    let subject = format!("{most} terminals for sites of type {}", request.site_type);
+    let subject = crate::operations::marked_if_planned(subject, request.dry_run);
+    let admitted = call.record(shared, &subject).await?;
+    let map = &*shared.shard_map(admitted.deadline).await?;
     let site_type = SiteType::parse(&request.site_type)
         .map_err(|error| errors::invalid("site_type", error.to_string()))?;
     let terminals_max = match request.terminals_max.map(NonZeroU32::new) {
@@ -48,7 +55,7 @@ pub(super) async fn limit(
             site_type,
             terminals_max,
         };
-        program::propose(shared, &command, "terminals_max", deadline).await?;
+        settings::propose(shared, &command, "terminals_max", admitted.deadline).await?;
     }
     Ok(response)
 }
@@ -68,12 +75,16 @@ pub(super) fn list(map: &ShardMap) -> ListSessionLimitsResponse {
 /// Frees the places of a site's terminals.
 pub(super) async fn forget(
     shared: &Shared,
-    request: &ForgetSessionsRequest,
-    deadline: Duration,
+    request: ForgetSessionsRequest,
+    call: Unrecorded,
 ) -> Result<ForgetSessionsResponse, Status> {
+    let subject = format!("site {}", request.site_code);
+    let admitted = call.record(shared, &subject).await?;
     let site_code = parse::site_code(&request.site_code)?;
-    let command = GatewayCommand::ForgetSessions { site_code };
-    let answered = shared.write(site_code, command, None, deadline).await?;
+    let command = CommandBody::ForgetSessions { site_code };
+    let answered = shared
+        .write(site_code, command, None, admitted.deadline)
+        .await?;
     let terminals = match answered.answer {
         SessionOutcome::Forgotten(terminals) => terminals,
         SessionOutcome::Counted | SessionOutcome::Full { .. } => 0,

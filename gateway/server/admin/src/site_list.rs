@@ -1,39 +1,45 @@
 //! The list of all sites, from this gateway's snapshot.
 
-use futures_util::{Stream, StreamExt as _, stream};
+use std::sync::Arc;
+
+use futures_util::{StreamExt as _, stream};
 use quorate_gateway_access::errors;
 use quorate_gateway_api::service::Shared;
 use quorate_gateway_view::sites::Site;
 use quorate_proto::{
-    admin::{self, ListSitesResponse, ListedSite},
+    admin::{self, ListSitesRequest, ListSitesResponse, ListedSite},
     ids::SiteCode,
-    shard_map::ShardMap,
     site::Coordinates,
 };
 use tonic::Status;
 
-/// In the order of their codes; only the site with `code`, unless that is empty. Fails unless the sites of every shard are known.
-pub(super) fn list(
-    shared: &Shared,
-    map: &ShardMap,
-    code: &str,
-) -> Result<impl Stream<Item = Result<ListSitesResponse, Status>> + Send + use<>, Status> {
+use crate::{Admitted, Responses};
+
+/// In the order of their codes. Fails unless the sites of every shard are known.
+pub(super) async fn list(
+    shared: &Arc<Shared>,
+    request: ListSitesRequest,
+    admitted: Admitted,
+) -> Result<Responses<ListSitesResponse>, Status> {
+    let map = &*shared.shard_map(admitted.deadline).await?;
     let feeds = shared.snapshot.feeds();
     let mut shards = map.shards().iter();
     if !shards.all(|info| feeds.get(&info.shard).is_some_and(|feed| feed.is_complete)) {
         return Err(errors::unavailable(shared.env()));
     }
-    let pages = if code.is_empty() {
+    let pages = if request.site_code.is_empty() {
         shared.snapshot.clone().pages().left_stream()
     } else {
-        let code = SiteCode::parse(code).ok();
+        let code = SiteCode::parse(&request.site_code).ok();
         let site = code.and_then(|code| shared.snapshot.site(&code));
         stream::iter(site.map(|site| vec![site])).right_stream()
     };
-    Ok(pages.map(|page| {
-        let sites = page.iter().map(|site| listed(site)).collect();
-        Ok(ListSitesResponse { sites })
-    }))
+    Ok(pages
+        .map(|page| {
+            let sites = page.iter().map(|site| listed(site)).collect();
+            Ok(ListSitesResponse { sites })
+        })
+        .boxed())
 }
 
 fn listed(site: &Site) -> ListedSite {

@@ -2,19 +2,18 @@
 
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use futures_util::{Stream, future::try_join_all, stream::try_unfold};
+use futures_util::{StreamExt as _, future::try_join_all, stream::try_unfold};
 use quorate_gateway_access::{admission, errors};
 use quorate_gateway_api::{
     parse,
     service::{Shared, enrollment},
 };
-use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     admin::{
         EnrollDeviceRequest, EnrollDeviceResponse, ImportSitesRequest, ImportSitesResponse,
         SuspendSiteRequest, SuspendSiteResponse,
     },
-    command::{GatewayCommand, PutDevice},
+    command::{CommandBody, PutDevice},
     ids::{ShardId, SiteKey},
     outcome::{PutSitesOutcome, StockOutcome},
     shard_map::ShardMap,
@@ -22,18 +21,19 @@ use quorate_proto::{
 };
 use tonic::{Status, Streaming};
 
-use super::{Admitted, devices};
-use crate::limits;
+use super::devices;
+use crate::{Responses, Unrecorded, limits};
 
 /// Imports batch by batch. A batch with an invalid site changes nothing. If a site occurs twice, the later profile
 /// counts. An import that was interrupted can be repeated as a whole: what is there already counts as unchanged.
-pub(super) fn import(
-    shared: Arc<Shared>,
-    batches: Streaming<ImportSitesRequest>,
-    admitted: Admitted,
-) -> impl Stream<Item = Result<ImportSitesResponse, Status>> + Send + 'static {
-    let start = (shared, batches, admitted);
-    try_unfold(start, |(shared, mut batches, admitted)| async move {
+pub(super) async fn import(
+    shared: &Arc<Shared>,
+    request: Streaming<ImportSitesRequest>,
+    call: Unrecorded,
+) -> Result<Responses<ImportSitesResponse>, Status> {
+    let admitted = call.record(shared, "a list of sites").await?;
+    let start = (shared.clone(), request, admitted);
+    let responses = try_unfold(start, |(shared, mut batches, admitted)| async move {
         let batch = batches.message().await.map_err(admission::with_reason)?;
         let Some(batch) = batch else {
             return Ok(None);
@@ -45,7 +45,8 @@ pub(super) fn import(
             unchanged: put.unchanged,
         };
         Ok(Some((response, (shared, batches, admitted))))
-    })
+    });
+    Ok(responses.boxed())
 }
 
 async fn put_batch(
@@ -55,10 +56,6 @@ async fn put_batch(
 ) -> Result<PutSitesOutcome, Status> {
     let sites = parse::sites::batch(batch)?;
     let map = shared.shard_map(deadline).await?;
-    if let Some(index) = sites.iter().position(|site| site.region.is_long()) {
-        let field = format!("sites[{index}].region");
-        parse::require_version(&map, Feature::LongRegions.since(), &field)?;
-    }
     let put = shared.shards.directory.between_splits(map, |map| {
         let by_shard = group_by_shard(&map, sites.clone()).into_values();
         try_join_all(by_shard.map(|sites| put_in_shard(shared, sites, deadline)))
@@ -97,7 +94,7 @@ async fn put_in_shard(
 ) -> Result<PutSitesOutcome, Status> {
     let mut put = PutSitesOutcome::default();
     for sites in sites.chunks(limits::PUT_SITES_MAX) {
-        let command = GatewayCommand::PutSites(sites.to_vec());
+        let command = CommandBody::PutSites(sites.to_vec());
         let answered = shared.write(sites[0].code, command, None, deadline).await?;
         put = sum(put, answered.answer);
     }
@@ -108,11 +105,17 @@ async fn put_in_shard(
 pub(super) async fn enroll(
     shared: &Shared,
     request: EnrollDeviceRequest,
-    admitted: &Admitted,
+    call: Unrecorded,
 ) -> Result<EnrollDeviceResponse, Status> {
+    let mut subject = format!("device {} of site {}", request.device_id, request.site_code);
+    let replaces = !request.replace_reason.is_empty();
+    if replaces {
+        subject += &format!(", replacing its key: {}", request.replace_reason);
+    }
+    let admitted = &call.record(shared, &subject).await?;
     let site_code = parse::site_code(&request.site_code)?;
     let device_id = parse::device_id(&request.device_id)?;
-    let replaces = !request.replace_reason.is_empty();
+
     let order = || devices::order("replace_reason", request.replace_reason, admitted);
     let device = PutDevice {
         site_code,
@@ -136,20 +139,27 @@ pub(super) async fn enroll(
 pub(super) async fn suspend(
     shared: &Shared,
     request: SuspendSiteRequest,
-    deadline: Duration,
+    call: Unrecorded,
 ) -> Result<SuspendSiteResponse, Status> {
+    let status = match (request.suspended, request.closed) {
+        (_, true) => "closed",
+        (true, false) => "suspended",
+        (false, false) => "open",
+    };
+    let subject = format!("site {}: {status}", request.site_code);
+    let admitted = call.record(shared, &subject).await?;
     let site_code = parse::site_code(&request.site_code)?;
     if request.closed && !request.suspended {
         let message = "a site that is closed must be suspended as well";
         return Err(errors::invalid("closed", message));
     }
-    let command = GatewayCommand::SuspendSite {
+    let command = CommandBody::SuspendSite {
         site_code,
         suspended: request.suspended,
         closed: request.closed,
     };
     match shared
-        .write(site_code, command, None, deadline)
+        .write(site_code, command, None, admitted.deadline)
         .await?
         .answer
     {

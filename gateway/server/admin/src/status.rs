@@ -19,7 +19,10 @@ use quorate_gateway_router::{dispatch::Dispatcher, nodes::NodeCallError};
 use quorate_gateway_view::sites::Snapshot;
 use quorate_link::Env;
 use quorate_proto::{
-    admin::{GetStatusResponse, Health, NodeStatus, ProgramStatus, ReplicaStatus, ShardStatus},
+    admin::{
+        GetStatusRequest, GetStatusResponse, Health, NodeStatus, ProgramStatus, ReplicaStatus,
+        ShardStatus,
+    },
     cluster::{ClusterView, ShardInfo},
     ids::{NodeId, ReplicaId, ShardId},
     internal::{GatewaySighting, ReplicaReport, StatusResponse},
@@ -29,8 +32,9 @@ use quorate_proto::{
     shard_map::ShardMap,
     time::timestamp,
 };
+use tonic::Status;
 
-use crate::limits;
+use crate::{Admitted, limits};
 use gateways::Gateways;
 
 const UNRESPONSIVE: &str = "the system shard counts it as unresponsive";
@@ -40,7 +44,20 @@ const WITHOUT_DISK: &str =
 /// The report of each node of the view, with its replicas in the order of their shards.
 type Reports = BTreeMap<NodeId, Result<StatusResponse, NodeCallError>>;
 
-pub(super) async fn get(shared: &Shared, map: &ShardMap, deadline: Duration) -> GetStatusResponse {
+pub(super) async fn get(
+    shared: &Shared,
+    _: GetStatusRequest,
+    admitted: Admitted,
+) -> Result<GetStatusResponse, Status> {
+    let map = shared.shard_map(admitted.deadline).await?;
+    Ok(collect(shared, &map, admitted.deadline).await)
+}
+
+pub(super) async fn collect(
+    shared: &Shared,
+    map: &ShardMap,
+    deadline: Duration,
+) -> GetStatusResponse {
     let own = shared.activity.sighting();
     let shards = &shared.shards;
     let status = cluster_status(shards, &shared.snapshot, own, map, deadline);
@@ -70,7 +87,7 @@ pub async fn cluster_status(
     let mut gateways = Gateways::of(own, &reports, shards.env.unix_ms());
     let mut status = assemble(map, &reports, &gateways);
     status.trial = shards.directory.is_trial();
-    status.upgrade = Some(crate::upgrade::get(map));
+    status.upgrade = Some(crate::upgrade::versions(map));
     if shards.directory.awaits_restore(map) {
         status.being_restored = true;
         status.set_health(Health::Bad);

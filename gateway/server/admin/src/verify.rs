@@ -25,7 +25,7 @@ use quorate_gateway_router::nodes::{NodeCallError, ReplicaSummary};
 use quorate_proto::{
     admin::{
         DenialCount, Health, RegisterTotals, ReplicaDigest, ShardVerification, Totals,
-        VerifyResponse,
+        VerifyRequest, VerifyResponse,
     },
     cluster::ShardInfo,
     counts::ShardSummary,
@@ -38,7 +38,7 @@ use tonic::Status;
 
 use self::{reports::Reporter, run::Run, state::Compared};
 use super::status::worst;
-use crate::limits;
+use crate::{Admitted, limits};
 
 const MOVED: &str = "it was moved meanwhile: verify again";
 
@@ -52,7 +52,7 @@ struct Reply {
 }
 
 /// Verifies every shard in one call. What cannot be read before the deadline is unknown.
-pub(super) async fn verify(shared: &Shared, deadline: Duration) -> Result<VerifyResponse, Status> {
+pub(super) async fn until(shared: &Shared, deadline: Duration) -> Result<VerifyResponse, Status> {
     let run = Run::until(shared, deadline);
     let permit = shared.verifications.acquire();
     let permit = shared.env().timeout(run.time_left() / 2, permit).await;
@@ -169,15 +169,12 @@ fn replica_digest(reply: Reply, expected: Option<[u8; 32]>) -> ReplicaDigest {
             let detail = format!("the node runs replica {} instead", found.replica);
             (Health::Bad, detail, Vec::new())
         }
+        Ok(found) if Some(found.summary.digest) == expected => {
+            (Health::Ok, String::new(), found.summary.digest.to_vec())
+        }
         Ok(found) => {
-            let digest = found.summary.digest;
-            match Some(digest) == expected {
-                true => (Health::Ok, String::new(), digest.to_vec()),
-                false => {
-                    let detail = "its state differs from that of the others".to_owned();
-                    (Health::Bad, detail, digest.to_vec())
-                }
-            }
+            let detail = "its state differs from that of the others".to_owned();
+            (Health::Bad, detail, found.summary.digest.to_vec())
         }
     };
     ReplicaDigest {
@@ -191,28 +188,17 @@ fn replica_digest(reply: Reply, expected: Option<[u8; 32]>) -> ReplicaDigest {
 
 /// The summary that most replicas have.
 fn held_by_most(replies: &[Reply]) -> Option<ShardSummary> {
-    let digest = most_common(replies)?;
-    let found = replies
-        .iter()
-        .filter_map(|reply| reply.summary.as_ref().ok());
-    found
-        .map(|found| &found.summary)
-        .find(|summary| summary.digest == digest)
-        .cloned()
-}
-
-/// The digest that most replicas have.
-fn most_common(replies: &[Reply]) -> Option<[u8; 32]> {
-    let mut counts: BTreeMap<[u8; 32], usize> = BTreeMap::new();
+    let mut by_digest: BTreeMap<[u8; 32], Vec<&ShardSummary>> = BTreeMap::new();
     for reply in replies {
-        if let Ok(found) = &reply.summary
-            && found.replica == reply.replica
+        if let Ok(ReplicaSummary {
+            replica, summary, ..
+        }) = &reply.summary
+            && *replica == reply.replica
         {
-            *counts.entry(found.summary.digest).or_default() += 1;
+            by_digest.entry(summary.digest).or_default().push(summary);
         }
     }
-    let most = counts.into_iter().max_by_key(|(_, count)| *count);
-    most.map(|(digest, _)| digest)
+    Some(by_digest.into_values().max_by_key(Vec::len)?[0].clone())
 }
 
 fn totals(summary: &ShardSummary) -> Totals {
@@ -321,6 +307,24 @@ fn sum<'a>(totals: impl Iterator<Item = &'a Totals>) -> Totals {
         .map(|(reason, count)| DenialCount { reason, count })
         .collect();
     sum
+}
+
+/// Fails while a restore is filling the shards.
+async fn refuse_during_restore(shared: &Shared, admitted: &Admitted) -> Result<(), Status> {
+    let map = shared.shard_map(admitted.deadline).await?;
+    if map.view().is_being_restored() {
+        return Err(errors::being_restored(shared.env()));
+    }
+    Ok(())
+}
+
+pub(super) async fn in_one_call(
+    shared: &Shared,
+    _: VerifyRequest,
+    admitted: Admitted,
+) -> Result<VerifyResponse, Status> {
+    refuse_during_restore(shared, &admitted).await?;
+    until(shared, admitted.deadline).await
 }
 
 #[cfg(test)]

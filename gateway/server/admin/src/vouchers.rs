@@ -9,10 +9,15 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-pub(super) fn issue(
+use crate::Unrecorded;
+
+pub(super) async fn issue(
     shared: &Shared,
-    request: &IssueVouchersRequest,
+    request: IssueVouchersRequest,
+    call: Unrecorded,
 ) -> Result<IssueVouchersResponse, Status> {
+    let subject = format!("{} vouchers", request.count);
+    let _admitted = call.record(shared, &subject).await?;
     if !(1..=limits::VOUCHERS_MAX).contains(&request.count) {
         let message = format!(
             "1 to {} vouchers can be issued at once",

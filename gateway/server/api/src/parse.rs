@@ -7,9 +7,8 @@ pub mod slip;
 pub(crate) mod stock;
 
 use quorate_gateway_access::errors;
-use quorate_gateway_view::versions;
 use quorate_proto::{
-    ids::{ClusterVersion, DeviceId, ProductId, ProgramId, RequestId, SiteCode, TextError},
+    ids::{DeviceId, ProductId, ProgramId, RequestId, SiteCode, TextError},
     program::Program,
     sale::contract::LinesError,
     shard_map::ShardMap,
@@ -50,10 +49,8 @@ pub fn wrong_lines(error: LinesError) -> Status {
 /// The program of that id, which must exist.
 pub fn program<'m>(map: &'m ShardMap, id: &str) -> Result<&'m Program, Status> {
     let id = ProgramId::parse(id).ok();
-    id.and_then(|id| map.program(&id)).ok_or_else(|| {
-        let message = "there is no such program";
-        errors::wrong_field(ErrorReason::UnknownProgram, "program", message)
-    })
+    id.and_then(|id| map.program(&id))
+        .ok_or_else(errors::program_unknown)
 }
 
 /// The program that is meant where none is named.
@@ -76,18 +73,6 @@ pub(crate) fn product(map: &ShardMap, text: &str) -> Result<ProductId, Status> {
         true => Ok(product),
         false => Err(errors::invalid("product", "there is no such product")),
     }
-}
-
-/// Refuses what the cluster cannot do before its upgrade to `needed` is finished.
-pub fn require_version(map: &ShardMap, needed: ClusterVersion, field: &str) -> Result<(), Status> {
-    if !versions::has_reached(map, needed) {
-        let version = map.view().cluster_version;
-        let why = format!(
-            "this needs cluster version {needed}, and the cluster is at {version}: an operator must finish the upgrade, unless the cluster was founded seconds ago"
-        );
-        return Err(errors::invalid(field, why));
-    }
-    Ok(())
 }
 
 /// A text as it is stored, if it passes [`text::line`]. It may be empty.

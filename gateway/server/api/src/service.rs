@@ -16,13 +16,10 @@ pub mod stock;
 use std::{sync::Arc, time::Duration};
 
 use jiff::tz::TimeZone;
-use quorate_gateway_access::{
-    admission::Call,
-    methods::{Callers, Method},
-};
+use quorate_gateway_access::{admission::Call, methods::Callers};
 use quorate_link::{ClearId, Env, trace::Tracer};
 use quorate_proto::{
-    command::GatewayCommand,
+    command::CommandBody,
     ids::{CitizenKey, ProgramId, RequestId, SiteCode},
     outcome::Outcome,
     pepper::Peppers,
@@ -53,7 +50,7 @@ use quorate_gateway_view::{directory::Target, sites::Snapshot};
 
 use crate::{
     answers::Reader,
-    limits, parse,
+    limits,
     parse::{
         free_text::{self, FreeText},
         harmless_id,
@@ -122,16 +119,7 @@ impl Shared {
         let deadline = self.admission.deadline(request, admission::TERMINAL)?;
         let session = call.session()?;
         self.check_access(&session, purpose, deadline).await?;
-        self.check_version(call.method, deadline).await?;
         Ok(TerminalCall { session, deadline })
-    }
-
-    /// Refuses a method that the cluster cannot serve before its upgrade is finished.
-    pub async fn check_version(&self, method: &Method, deadline: Duration) -> Result<(), Status> {
-        let Some((version, field)) = method.since else {
-            return Ok(());
-        };
-        parse::require_version(&*self.shard_map(deadline).await?, version, field)
     }
 
     /// Refuses a revoked device, and a suspended site except for slips and its statement. Calls that take long check it again.
@@ -312,7 +300,7 @@ impl Shared {
     pub async fn write<T: TryFrom<Outcome>>(
         &self,
         target: impl Into<Target>,
-        command: GatewayCommand,
+        command: CommandBody,
         request_id: Option<RequestId>,
         deadline: Duration,
     ) -> Result<Answered<T>, Status> {
@@ -324,7 +312,7 @@ impl Shared {
     pub async fn write_about<T: TryFrom<Outcome>>(
         &self,
         person: &Person,
-        command: impl Fn(CitizenKey) -> GatewayCommand,
+        command: impl Fn(CitizenKey) -> CommandBody,
         request_id: RequestId,
         deadline: Duration,
     ) -> Result<Answered<T>, Status> {

@@ -40,6 +40,15 @@ impl Answer {
         Answer::new(StatusCode::OK, content_type, body)
     }
 
+    /// Status 200, with `value` as JSON.
+    pub fn json(value: &impl serde::Serialize) -> Answer {
+        let body = serde_json::to_vec(value);
+        Answer::ok(
+            JSON,
+            body.expect("strings and finite numbers can be written as JSON"),
+        )
+    }
+
     /// Without a body.
     pub fn empty(status: StatusCode) -> Answer {
         Answer {

@@ -101,21 +101,6 @@ impl Options {
 pub async fn serve<B>(
     handler: Handler<B>,
     listener: Listener,
-    connections_max: usize,
-    env: Env,
-    shutdown: impl Future<Output = ()>,
-) where
-    B: Body<Data = Bytes> + Default + Send + 'static,
-    B::Error: Into<Box<dyn Error + Send + Sync>>,
-{
-    let options = Options::new(connections_max, None);
-    serve_with(handler, listener, options, env, shutdown).await;
-}
-
-/// As [`serve`], with other options.
-pub async fn serve_with<B>(
-    handler: Handler<B>,
-    listener: Listener,
     options: Options,
     env: Env,
     shutdown: impl Future<Output = ()>,
@@ -317,7 +302,7 @@ mod tests {
             idle_max: Duration::from_millis(100),
             ..Options::new(16, None)
         };
-        let served = serve_with(handler, listener, options, env.clone(), pending());
+        let served = serve(handler, listener, options, env.clone(), pending());
         drop(env.spawn("listener", served));
         let request = "GET / HTTP/1.1\r\nHost: test\r\n\r\n";
         let send = async |host: u8, start: &str| {

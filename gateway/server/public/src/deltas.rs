@@ -5,14 +5,10 @@
 //! whole list again. Numbers are only valid within one process, so ids also contain the process's epoch, a random
 //! number.
 
-use std::{
-    collections::VecDeque,
-    fmt::{self, Write as _},
-    net::IpAddr,
-    sync::Arc,
-};
+use std::{collections::VecDeque, fmt::Write as _, net::IpAddr, sync::Arc};
 
 use bytes::Bytes;
+use derive_more::Display;
 use parking_lot::Mutex;
 use quorate_link::{Env, Share, Shares};
 use tokio::sync::watch;
@@ -20,7 +16,9 @@ use tokio::sync::watch;
 use crate::limits;
 
 /// A position in the stream of events.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Display)]
+// The id of the last event before this position.
+#[display("{epoch:08x}-{}", next - 1)]
 pub(super) struct Cursor {
     epoch: u32,
     /// Number of the next event.
@@ -36,13 +34,6 @@ impl Cursor {
             epoch: u32::from_str_radix(epoch, 16).ok()?,
             next: seen.checked_add(1)?,
         })
-    }
-}
-
-/// The id of the last event before this position.
-impl fmt::Display for Cursor {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{:08x}-{}", self.epoch, self.next - 1)
     }
 }
 

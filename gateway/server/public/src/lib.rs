@@ -103,6 +103,7 @@ pub async fn serve(
             None => ready(respond()).boxed(),
         }
     });
-    http1::serve(handler, listener, connections_max, env, shutdown).await;
+    let options = http1::Options::new(connections_max, None);
+    http1::serve(handler, listener, options, env, shutdown).await;
     background.abort();
 }

@@ -27,16 +27,20 @@ pub(super) fn respond<B>(app: &Arc<App>, client: IpAddr, request: &Request<B>) -
     }
     let answer = match path {
         v1::deltas::PATH => return v1::deltas::respond(app, client, query, headers),
-        v1::sites::PATH => v1::sites::answer(app, query, headers).varies_by("Accept"),
+        v1::sites::PATH => {
+            let answer = v1::sites::answer(app, query, headers);
+            Ok(answer.unwrap_or_else(Answer::from).varies_by("Accept"))
+        }
         v1::programs::PATH => v1::programs::answer(app, query),
         v1::status::PATH => v1::status::answer(app, query),
         v1::today::PATH => v1::today::answer(app, query),
-        openapi::PATH => openapi::answer(),
+        openapi::PATH => Ok(openapi::answer()),
         _ => match path.strip_prefix(v1::site::PREFIX) {
             Some(code) => v1::site::answer(app, code, query, headers),
-            None => page::answer(app, path, query, headers).unwrap_or_else(v1::not_found),
+            None => Ok(page::answer(app, path, query, headers).unwrap_or_else(v1::not_found)),
         },
     };
+    let answer = answer.unwrap_or_else(Answer::from);
     let response = app.unread.response(client, gzip::compress(answer, headers));
     response.unwrap_or_else(|_| response::uncounted(v1::throttled()))
 }

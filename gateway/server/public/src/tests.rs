@@ -7,9 +7,10 @@ mod many;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use quorate_gateway_http::{answer::Answer, headers};
+use quorate_gateway_http::{answer::Answer, headers, languages::Languages};
 use quorate_gateway_view::{
     directory::{ClusterUpdate, Directory},
+    fixtures,
     sites::Snapshot,
 };
 use quorate_link::Env;
@@ -17,6 +18,7 @@ use quorate_proto::{
     encoding::encode,
     ids::{ProductId, SiteCode, SiteType},
     internal::SiteFrame,
+    program::Program,
     site::{Coordinates, Region, SiteProfile, SiteState},
     stock::StockRecord,
 };
@@ -74,6 +76,11 @@ pub(super) fn site(
     }
 }
 
+/// A site on the map with so many masks.
+pub(super) fn shop(code: &str, address: &str, place: (f64, f64), masks: u64) -> SiteState {
+    site(code, address, Some(place), Some(stock(masks, 0)))
+}
+
 /// A frame of the feed of shard 1. A snapshot is complete.
 pub(super) fn frame(term: u64, is_snapshot: bool, sites: Vec<SiteState>) -> SiteFrame {
     SiteFrame {
@@ -92,34 +99,71 @@ pub(super) fn app(sites: Vec<SiteState>) -> Arc<App> {
 }
 
 fn app_showing(sites: Vec<SiteState>, levels_only: bool) -> Arc<App> {
+    let app = empty_app(levels_only);
+    apply(&app, 1, masks_and_soap());
+    app.snapshot.apply(&frame(1, true, sites));
+    app.snapshot.listing.rebuild_index();
+    app
+}
+
+fn masks_and_soap() -> Program {
+    fixtures::program("kr", "Asia/Seoul", &["mask", "soap"])
+}
+
+/// The API before it has a view or any site.
+fn empty_app(levels_only: bool) -> Arc<App> {
     let env = Env::system();
     let directory = Arc::new(Directory::new("demo"));
-    let program = quorate_gateway_view::fixtures::program("kr", "Asia/Seoul", &["mask", "soap"]);
-    directory.apply(ClusterUpdate {
-        view: Some(quorate_gateway_view::fixtures::view_with_programs(
-            1,
-            "demo",
-            1,
-            vec![program],
-        )),
-        ..ClusterUpdate::default()
-    });
     let config = PublicConfig {
         levels_only,
         ..PublicConfig::new(([127, 0, 0, 1], 0).into())
     };
     let snapshot = Arc::new(Snapshot::new(env.clone(), config.audience()));
-    let app = Arc::new(App::new(
-        config,
-        &quorate_gateway_http::languages::Languages::default(),
-        directory,
-        snapshot,
-        env,
-    ));
+    let languages = Languages::default();
+    Arc::new(App::new(config, &languages, directory, snapshot, env))
+}
+
+/// Publishes a view with this program.
+fn publish(app: &App, version: u64, program: Program) {
+    let view = fixtures::view_with_programs(version, "demo", 1, vec![program]);
+    app.directory.apply(ClusterUpdate {
+        view: Some(view),
+        ..ClusterUpdate::default()
+    });
+}
+
+/// The same, and has the API follow it.
+fn apply(app: &App, version: u64, program: Program) {
+    publish(app, version, program);
     app.follow_programs();
-    app.snapshot.apply(&frame(1, true, sites));
-    app.snapshot.listing.rebuild_index();
-    app
+}
+
+/// Reports a change of these sites.
+pub(super) fn change(app: &App, sites: impl Into<Vec<SiteState>>) {
+    app.snapshot.apply(&frame(1, false, sites.into()));
+}
+
+/// The same, in a frame that was sent at this time.
+pub(super) fn change_at(app: &App, sent_at_ms: i64, sites: impl Into<Vec<SiteState>>) {
+    app.snapshot.apply(&SiteFrame {
+        sent_at_ms,
+        ..frame(1, false, sites.into())
+    });
+}
+
+pub(super) fn json(answer: Answer) -> serde_json::Value {
+    serde_json::from_slice(&answer.body).unwrap()
+}
+
+#[track_caller]
+pub(super) fn assert_has(text: &str, parts: &[&str]) {
+    for part in parts {
+        assert!(text.contains(part), "{part}: {text}");
+    }
+}
+
+pub(super) fn header(answer: &Answer, name: &str) -> String {
+    answer.headers[name].to_str().unwrap().to_owned()
 }
 
 pub(super) fn text(answer: Answer) -> String {
@@ -136,7 +180,7 @@ fn a_suspension_counts_as_soon_as_it_is_reported() {
         suspended: true,
         ..site("A", "서울 중구", None, None)
     };
-    app.snapshot.apply(&frame(1, false, vec![suspended]));
+    change(&app, [suspended]);
     assert!(app.snapshot.is_suspended(&code("A")));
 }
 
@@ -156,14 +200,14 @@ fn a_closed_site_is_not_shown_and_cannot_sell() {
         closed: true,
         ..open()
     };
-    app.snapshot.apply(&frame(1, false, vec![closed]));
+    change(&app, [closed]);
     assert!(app.snapshot.listing.is_outdated());
     assert_eq!(shown(), 1);
     let code = SiteCode::parse("A").unwrap();
     assert!(app.snapshot.is_suspended(&code));
     let changes = app.snapshot.listing.take_changes().unwrap();
     assert!(changes[&code].is_none(), "listeners remove it, too");
-    app.snapshot.apply(&frame(1, false, vec![open()]));
+    change(&app, [open()]);
     assert_eq!(shown(), 2);
 }
 
@@ -176,21 +220,10 @@ fn frames_of_an_older_leader_are_ignored() {
         let state = index.sites[0].state();
         state.stock(Some(product("mask"))).unwrap().available
     };
-    app.snapshot.apply(&frame(
-        3,
-        true,
-        vec![site("A", "서울 중구", place, Some(stock(50, 0)))],
-    ));
-    app.snapshot.apply(&frame(
-        2,
-        true,
-        vec![site("A", "서울 중구", place, Some(stock(9, 0)))],
-    ));
-    app.snapshot.apply(&frame(
-        1,
-        false,
-        vec![site("A", "서울 중구", place, Some(stock(8, 0)))],
-    ));
+    for (term, is_snapshot, received) in [(3, true, 50), (2, true, 9), (1, false, 8)] {
+        let shop = site("A", "서울 중구", place, Some(stock(received, 0)));
+        app.snapshot.apply(&frame(term, is_snapshot, vec![shop]));
+    }
     assert_eq!(available(), Some(50));
 }
 
@@ -199,28 +232,16 @@ fn only_a_new_profile_changes_the_index() {
     let place = Some((37.5, 127.0));
     let app = app(vec![site("A", "서울 중구", place, Some(stock(100, 0)))]);
     let before = app.snapshot.index();
-    app.snapshot.apply(&frame(
-        1,
-        false,
-        vec![site("A", "서울 중구", place, Some(stock(1, 0)))],
-    ));
+    change(&app, [site("A", "서울 중구", place, Some(stock(1, 0)))]);
     assert!(!app.snapshot.listing.is_outdated());
-    app.snapshot.apply(&frame(
-        1,
-        false,
-        vec![site("A", "서울 종로구", place, None)],
-    ));
+    change(&app, [site("A", "서울 종로구", place, None)]);
     assert!(app.snapshot.listing.is_outdated());
     app.snapshot.listing.rebuild_index();
     let after = app.snapshot.index();
     assert!(Arc::ptr_eq(&before.places, &after.places));
     assert!(!Arc::ptr_eq(&before.addresses, &after.addresses));
     assert_eq!(after.addresses.find("서울특별시 종로구"), [0]);
-    app.snapshot.apply(&frame(
-        1,
-        false,
-        vec![site("A", "서울 종로구", Some((35.0, 129.0)), None)],
-    ));
+    change(&app, [site("A", "서울 종로구", Some((35.0, 129.0)), None)]);
     app.snapshot.listing.rebuild_index();
     assert!(!Arc::ptr_eq(&after.places, &app.snapshot.index().places));
 }
@@ -263,7 +284,7 @@ fn only_a_whole_batch_another_level_or_a_delivery_is_published() {
         } else {
             record.last_sold_ms = Some(record.updated_at_ms);
         }
-        app.snapshot.apply(&frame(1, false, shop(record)));
+        change(&app, shop(record));
         let changes = app.snapshot.listing.take_changes().unwrap();
         let site = changes.into_values().flatten().next();
         let available = site.and_then(|it| it.state().stock(Some(product("mask")))?.available);
@@ -285,14 +306,14 @@ fn nothing_tells_the_time_the_product_or_the_quantity_of_a_sale() {
             updated_at_ms: at(time) + 24,
             ..stock(60, held)
         };
-        app.snapshot.apply(&frame(1, false, vec![shop.clone()]));
+        change(&app, [shop.clone()]);
         app.snapshot.apply(&SiteFrame {
             sent_at_ms: at("2020-03-10T22:59:30"),
             outbox_lag_ms: 1234,
             ..frame(1, false, vec![after])
         });
         let none = headers(&[]);
-        let list = |format| v1::sites::answer(&app, Some(format), &none);
+        let list = |format| v1::sites::answer(&app, Some(format), &none).unwrap();
         let old = |path| {
             legacy::answer(
                 &app,
@@ -304,7 +325,7 @@ fn nothing_tells_the_time_the_product_or_the_quantity_of_a_sale() {
             list("format=json"),
             list("format=geojson"),
             list("format=csv"),
-            v1::site::answer(&app, "A", None, &none),
+            v1::site::answer(&app, "A", None, &none).unwrap(),
             old("/storesByGeo/json"),
             old("/sales/json"),
             page::answer(&app, "/", Some("near=37.5,127"), &none).unwrap(),
@@ -325,6 +346,6 @@ fn nothing_tells_the_time_the_product_or_the_quantity_of_a_sale() {
         published("2020-03-10T22:01:02.345", 0, 1, 15),
         published("2020-03-10T22:58:58.765", 1, 2, 13)
     );
-    let status = text(v1::status::answer(&app, None));
+    let status = text(v1::status::answer(&app, None).unwrap());
     assert!(status.contains("\"outbox_lag_ms\":2000"), "{status}");
 }

@@ -16,7 +16,7 @@ use quorate_link::{
     trace::{Span, SpanKind, Value},
 };
 use quorate_proto::{
-    command::GatewayCommand,
+    command::CommandBody,
     encoding::{self, DecodeError},
     ids::{NodeId, ShardId},
     internal::{Refusal, refusal, shard_command},
@@ -130,24 +130,19 @@ impl Dispatcher {
     pub async fn write<T: TryFrom<Outcome>>(
         &self,
         target: impl Into<Target>,
-        command: &GatewayCommand,
+        command: &CommandBody,
         deadline: Duration,
     ) -> Result<Answered<T>, CallError> {
         let mut progress = Progress::new(Outcome::WRITES);
         let decider = match command {
-            GatewayCommand::RecordSale(_)
-            | GatewayCommand::RecordSlip(_)
-            | GatewayCommand::RecordLateSlip(_) => Decider::LeaderByRules,
+            CommandBody::RecordSale(_)
+            | CommandBody::RecordSlip(_)
+            | CommandBody::RecordLateSlip(_) => Decider::LeaderByRules,
             _ => Decider::Leader,
         };
-        self.call::<Outcome, T>(
-            target.into(),
-            decider,
-            write_body(command),
-            &mut progress,
-            deadline,
-        )
-        .await
+        let (target, body) = (target.into(), write_body(command));
+        self.call::<Outcome, T>(target, decider, &body, &mut progress, deadline)
+            .await
     }
 
     /// Sends a query to its shard, which answers it. `deadline` is by the monotonic clock.
@@ -162,38 +157,19 @@ impl Dispatcher {
             Query::Check(_) => Decider::LeaderByRules,
             _ => Decider::Leader,
         };
-        self.call::<Answer, T>(
-            target.into(),
-            decider,
-            query_body(query),
-            &mut progress,
-            deadline,
-        )
-        .await
+        let (target, body) = (target.into(), query_body(query));
+        self.call::<Answer, T>(target, decider, &body, &mut progress, deadline)
+            .await
     }
 
     async fn call<A: ShardAnswer, T: TryFrom<A>>(
         &self,
         target: Target,
         decider: Decider,
-        body: shard_command::Body,
-        progress: &mut Progress,
-        deadline: Duration,
-    ) -> Result<Answered<T>, CallError> {
-        typed(
-            self.repeat::<A>(target, decider, &body, progress, deadline)
-                .await?,
-        )
-    }
-
-    async fn repeat<A: ShardAnswer>(
-        &self,
-        target: Target,
-        decider: Decider,
         body: &shard_command::Body,
         progress: &mut Progress,
         deadline: Duration,
-    ) -> Result<Answered<A>, CallError> {
+    ) -> Result<Answered<T>, CallError> {
         let mut refused = None;
         let started = self.env.monotonic();
         if self.time_left(deadline).is_zero() {
@@ -204,8 +180,11 @@ impl Dispatcher {
         loop {
             // Taken before the attempt, so that a change during it ends the pause.
             let seen = self.directory.revision();
-            let attempt = match self.attempt(target, decider, refused, body, deadline).await {
-                Tried::Answered(answered) => return Ok(answered),
+            let attempt = match self
+                .attempt::<A>(target, decider, refused, body, deadline)
+                .await
+            {
+                Tried::Answered(answered) => return typed(answered),
                 Tried::Rejected(error) => return Err(CallError::Rejected(error)),
                 Tried::Failed(attempt, by) => {
                     refused = by;
@@ -356,7 +335,7 @@ fn typed<A: ShardAnswer, T: TryFrom<A>>(
     }
 }
 
-fn write_body(command: &GatewayCommand) -> shard_command::Body {
+fn write_body(command: &CommandBody) -> shard_command::Body {
     shard_command::Body::Write(encoding::encode(command).into())
 }
 

@@ -141,7 +141,7 @@ pub(crate) const MENDING_ATTEMPTS: usize = 4;
 /// Kept sales that one answer lists: about 200 kB.
 pub(crate) const KEPT_SALES_LISTED_MAX: usize = 1000;
 
-/// Pause before a gateway offers its reports again to a node that has refused them, as one of an earlier release does.
+/// Pause before a gateway offers its reports again to a node that has refused them.
 pub(crate) const REPORT_REFUSED_PAUSE: Duration = Duration::from_secs(30);
 
 /// Time for a replica to reach a checkpoint and hash its state: a million citizens take about a second.

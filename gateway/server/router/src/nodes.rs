@@ -29,7 +29,7 @@ use futures_util::future::join;
 use parking_lot::RwLock;
 use quorate_link::{Env, TaskHandle};
 use quorate_proto::{
-    ids::{NodeId, ShardId},
+    ids::{ClusterVersion, NodeId, ShardId},
     shard_map::ShardMap,
 };
 
@@ -197,6 +197,12 @@ impl Nodes {
     /// Whether the view has every scheduled change that is in force now (see [`reach`]).
     pub fn has_current_view(&self) -> bool {
         self.context.reach.is_current(self.context.env.monotonic())
+    }
+
+    /// The version of the last seed whose cluster was too old to be served. It explains why a gateway has no view.
+    #[must_use]
+    pub fn outdated_cluster(&self) -> Option<ClusterVersion> {
+        *self.context.reach.outdated_cluster.lock()
     }
 
     fn has_quorum(&self) -> bool {

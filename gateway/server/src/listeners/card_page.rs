@@ -107,7 +107,7 @@ pub(crate) async fn serve(
         answered.map(web::respond).boxed()
     });
     let options = http1::Options::new(limits::CARD_PAGE_CONNECTIONS_MAX, handshake);
-    http1::serve_with(handler, listener, options, env, shutdown).await;
+    http1::serve(handler, listener, options, env, shutdown).await;
 }
 
 async fn balance(shared: &Shared, client: IpAddr, body: Incoming) -> Result<Value, Refusal> {

@@ -12,10 +12,7 @@ use futures_util::{
     FutureExt as _, TryStreamExt as _,
     future::{Either, join, select},
 };
-use quorate_gateway_access::{
-    admission::{ErrorBodies, Gate, OpenCalls},
-    readiness::Readiness,
-};
+use quorate_gateway_access::{admission::ErrorBodies, readiness::Readiness};
 use quorate_gateway_admin::AdminService;
 use quorate_gateway_api::service::{Services, Shared, pepper};
 use quorate_link::{TaskHandle, TlsServer, aging};
@@ -25,11 +22,11 @@ use quorate_proto::{
     v1::{
         feed_server::{FeedServer, SERVICE_NAME as FEED},
         holders_server::{HoldersServer, SERVICE_NAME as HOLDERS},
-        ration_server::{RationServer, SERVICE_NAME as RATION},
+        ration_server::SERVICE_NAME as RATION,
         registration_server::{RegistrationServer, SERVICE_NAME as REGISTRATION},
-        sessions_server::{SERVICE_NAME as SESSIONS, SessionsServer},
-        slips_server::{SERVICE_NAME as SLIPS, SlipsServer},
-        stock_server::{SERVICE_NAME as STOCK, StockServer},
+        sessions_server::SERVICE_NAME as SESSIONS,
+        slips_server::SERVICE_NAME as SLIPS,
+        stock_server::SERVICE_NAME as STOCK,
     },
 };
 use tokio::{net::TcpListener, sync::oneshot};
@@ -37,12 +34,11 @@ use tonic::{service::Routes, transport::Server};
 use tonic_health::{ServingStatus, server::HealthReporter};
 use tower::layer::layer_fn;
 
-use super::{connect, generations, http1_clients::Http1Clients};
+use super::{connect, generations, http1_clients::Http1Clients, routes};
 use crate::limits;
 
-/// Names that the health service knows: the process as a whole, and each service.
-const HEALTH_NAMES: [&str; 9] = [
-    "",
+/// The services of the contract.
+const SERVICES: [&str; 8] = [
     RATION,
     SESSIONS,
     STOCK,
@@ -70,64 +66,43 @@ pub(crate) async fn serve(
     let naming = env.spawn("pepper", pepper::name(shared.clone()));
 
     let reflection = || {
-        tonic_reflection::server::Builder::configure()
+        let builder = tonic_reflection::server::Builder::configure()
             .register_encoded_file_descriptor_set(FILE_DESCRIPTOR_SET)
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
             // The details of errors, which no file of the contract imports.
             .register_encoded_file_descriptor_set(tonic_types::pb::FILE_DESCRIPTOR_SET)
-            .with_service_name(RATION)
-            .with_service_name(SESSIONS)
-            .with_service_name(STOCK)
-            .with_service_name(SLIPS)
-            .with_service_name(FEED)
-            .with_service_name(HOLDERS)
-            .with_service_name(REGISTRATION)
-            .with_service_name(ADMIN)
-            .with_service_name("grpc.health.v1.Health")
+            .with_service_name("grpc.health.v1.Health");
+        SERVICES
+            .into_iter()
+            .fold(builder, |builder, name| builder.with_service_name(name))
     };
     let valid = "the descriptors of the contract are valid";
     let reflection_v1 = reflection().build_v1().expect(valid);
     // Most tools in use know only this version.
     let reflection_v1alpha = reflection().build_v1alpha().expect(valid);
-    let open_calls = OpenCalls::new(env.clone());
+    let gate = routes::gate(&shared);
     let error_bodies = ErrorBodies::new(env.clone());
-    let stalled = [&open_calls, &error_bodies.open]
+    let stalled = [&gate.open_calls, &error_bodies.open]
         .map(|calls| env.spawn("stalled-calls", calls.clone().close_stalled()));
-    let gate = Gate {
-        auth: shared.auth.clone(),
-        admission: shared.admission.clone(),
-        open_calls,
-        lockout: shared.lockout.clone(),
-        tills: shared.activity.tills.clone(),
-        tracer: shared.tracer.clone(),
-        readiness: shared.readiness.clone(),
-        metrics: shared.metrics.clone(),
-        env: env.clone(),
-    };
     let admin = AdminService::new(shared.clone());
-    let services = Services { shared };
+    let services = Services {
+        shared: shared.clone(),
+    };
     let (small, large) = (
         limits::TERMINAL_MESSAGE_BYTES_MAX,
         limits::OPERATOR_MESSAGE_BYTES_MAX,
     );
-    let ration = RationServer::new(services.clone()).max_decoding_message_size(small);
-    let sessions = SessionsServer::new(services.clone()).max_decoding_message_size(small);
-    let stock = StockServer::new(services.clone()).max_decoding_message_size(small);
     let holders = HoldersServer::new(services.clone()).max_decoding_message_size(small);
     let registration = RegistrationServer::new(services.clone()).max_decoding_message_size(small);
-    let slips = SlipsServer::new(services.clone()).max_decoding_message_size(small);
     let feed = FeedServer::new(services).max_decoding_message_size(large);
     let admin = AdminServer::new(admin).max_decoding_message_size(large);
     let health = health.max_decoding_message_size(small);
     let reflection_v1 = reflection_v1.max_decoding_message_size(small);
     let reflection_v1alpha = reflection_v1alpha.max_decoding_message_size(small);
 
-    let routes = Routes::new(ration)
-        .add_service(sessions)
-        .add_service(stock)
+    let routes = routes::terminal_routes(shared)
         .add_service(holders)
         .add_service(registration)
-        .add_service(slips)
         .add_service(feed)
         .add_service(admin)
         .add_service(health)
@@ -200,7 +175,8 @@ pub(crate) async fn serve(
 }
 
 async fn set_health(reporter: &HealthReporter, status: ServingStatus) {
-    for name in HEALTH_NAMES {
+    // The empty name stands for the whole server.
+    for name in SERVICES.into_iter().chain([""]) {
         reporter.set_service_status(name, status).await;
     }
 }

@@ -12,30 +12,24 @@ use std::sync::Arc;
 use futures_util::FutureExt as _;
 use http::{HeaderMap, Request, header::CONTENT_TYPE};
 use quorate_gateway_access::{
-    admission::{ClientAddress, ErrorBodies, Gate, OpenCalls},
+    admission::{ClientAddress, ErrorBodies},
     errors,
     readiness::NotReady,
 };
-use quorate_gateway_api::service::{Services, Shared};
+use quorate_gateway_api::service::Shared;
 use quorate_gateway_http::{
     http1::{self, Handler, Handshake, Incoming, TimeShare},
     languages::Languages,
     unbuffered, web,
 };
 use quorate_link::{Shares, proxies::Listener};
-use quorate_proto::{
-    status::ErrorReason,
-    v1::{
-        ration_server::RationServer, sessions_server::SessionsServer, slips_server::SlipsServer,
-        stock_server::StockServer,
-    },
-};
-use tonic::{Status, body::Body, service::Routes};
+use quorate_proto::status::ErrorReason;
+use tonic::{Status, body::Body};
 use tonic_web::GrpcWebLayer;
 use tower::{Layer as _, Service as _};
 
 use self::files::Files;
-use super::connect;
+use super::{connect, routes};
 use crate::limits;
 
 /// Serves until `shutdown`, then finishes the requests in progress.
@@ -47,26 +41,8 @@ pub(crate) async fn serve(
     shutdown: impl Future<Output = ()>,
 ) {
     let env = shared.env().clone();
-    let gate = Gate {
-        auth: shared.auth.clone(),
-        admission: shared.admission.clone(),
-        open_calls: OpenCalls::new(env.clone()),
-        lockout: shared.lockout.clone(),
-        tills: shared.activity.tills.clone(),
-        tracer: shared.tracer.clone(),
-        readiness: shared.readiness.clone(),
-        metrics: shared.metrics.clone(),
-        env: env.clone(),
-    };
-    let services = Services {
-        shared: shared.clone(),
-    };
-    let small = limits::TERMINAL_MESSAGE_BYTES_MAX;
-    let routes = Routes::new(RationServer::new(services.clone()).max_decoding_message_size(small))
-        .add_service(SessionsServer::new(services.clone()).max_decoding_message_size(small))
-        .add_service(StockServer::new(services.clone()).max_decoding_message_size(small))
-        .add_service(SlipsServer::new(services).max_decoding_message_size(small))
-        .prepare();
+    let gate = routes::gate(&shared);
+    let routes = routes::terminal_routes(shared.clone()).prepare();
     let connect = connect::guard(&gate, &ErrorBodies::new(env.clone()), routes.clone());
     let calls = GrpcWebLayer::new().layer(gate.guard(routes));
     let files = Arc::new(Files::new(languages));
@@ -116,7 +92,7 @@ pub(crate) async fn serve(
         handshake,
         intake: Some(gate.admission.intake.clone()),
     };
-    http1::serve_with(handler, listener, options, env, shutdown).await;
+    http1::serve(handler, listener, options, env, shutdown).await;
 }
 
 /// Whether this is the answer to a call that the shard has not answered. The fault may be this gateway's.

@@ -1,7 +1,7 @@
 //! Copies of shards for a backup, and the steps of a restore.
 
 use futures_util::{StreamExt as _, stream};
-use quorate_link::{Operator, OperatorRole, Role};
+use quorate_link::OperatorRole;
 use quorate_proto::{
     admin::{
         CopyShardsRequest, CopyShardsResponse, GetStatusRequest, Health, PutProgramRequest,
@@ -14,12 +14,14 @@ use quorate_proto::{
     encoding::{decode, encode},
     internal::{SnapshotFrame, SnapshotRow},
     program::Program,
-    status::{ErrorReason, METADATA_FIELD, metadata_of, reason_of},
-    v1::{GetChallengeRequest, sessions_client::SessionsClient},
+    status::{ErrorReason, reason_of},
+    v1::sessions_client::SessionsClient,
 };
 use tonic::Status;
 
-use crate::support::{DEVICE, SITE, TestCluster, program, view};
+use crate::support::{
+    Refused as _, SITE, TestCluster, assert_field, device_at, operator_with, program,
+};
 
 /// A copy with one row for each of these keys.
 fn copy_of(keys: &[&'static str]) -> Vec<SnapshotFrame> {
@@ -59,12 +61,8 @@ async fn a_shard_is_copied_from_a_follower_if_one_is_ready() {
     assert_eq!(rows[0].key, "leader", "no follower copies it");
 
     cluster.node(3).set_copy(copy_of(&["a", "b"]));
-    let copied: Vec<_> = copy(&cluster)
-        .await
-        .into_iter()
-        .map(Result::unwrap)
-        .collect();
-    let [rows, end, last] = &copied[..] else {
+    let copied = copy(&cluster).await;
+    let [Ok(rows), Ok(end), Ok(last)] = &copied[..] else {
         panic!("{copied:?}");
     };
     let keys: Vec<_> = rows.rows.iter().map(|row| &row.key[..]).collect();
@@ -100,13 +98,10 @@ fn start(peppers: Vec<String>) -> RestoreBackupRequest {
 
 #[tokio::test]
 async fn a_backup_of_gateways_with_another_pepper_is_refused() {
-    let cluster = TestCluster::start().await;
-    let mut client = cluster.operator().await;
+    let (cluster, mut client) = TestCluster::with_operator().await;
     let steps = stream::iter([start(vec!["1".repeat(16)])]);
     let status = client.restore_backup(steps).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::InvalidField));
-    let field = metadata_of(&status, METADATA_FIELD);
-    assert_eq!(field.as_deref(), Some("peppers"));
+    assert_field(&status, ErrorReason::InvalidField, "peppers");
     assert_eq!(
         cluster.node(1).audited().len(),
         1,
@@ -117,10 +112,7 @@ async fn a_backup_of_gateways_with_another_pepper_is_refused() {
 #[tokio::test]
 async fn the_role_cluster_is_enough_for_a_restore() {
     let cluster = TestCluster::start().await;
-    let operator = Role::Operator(Operator {
-        name: "lee".to_owned(),
-        roles: [OperatorRole::Cluster].into(),
-    });
+    let operator = operator_with("lee", OperatorRole::Cluster);
     let mut client = AdminClient::new(cluster.channel_as(operator).await);
     let backup = BackupId::new([7; 16]);
     let step = Restore {
@@ -153,49 +145,29 @@ async fn the_role_cluster_is_enough_for_a_restore() {
 /// The cluster view of a restore in progress, also after it was interrupted.
 #[tokio::test]
 async fn a_cluster_that_is_being_restored_says_so() {
-    let cluster = TestCluster::start().await;
-    let mut operator = cluster.operator().await;
-    let addresses = cluster.nodes.iter().map(|node| node.address.clone());
+    let (cluster, mut operator) = TestCluster::with_operator().await;
     let restored = RestoredCluster {
         backup: BackupId::new([7; 16]),
         complete: false,
     };
     let view = ClusterView {
-        version: 2,
         programs: Vec::new(),
         restored: Some(restored),
-        ..view(&addresses.collect::<Vec<_>>(), 1)
+        ..cluster.view(2)
     };
-    cluster.node(1).publish(Some(view), vec![]);
-    let status = loop {
-        let status = operator.get_status(GetStatusRequest {}).await.unwrap();
-        let status = status.into_inner();
-        if status.being_restored {
-            break status;
-        }
-    };
+    cluster.publish(&view).await;
+
+    let status = operator.get_status(GetStatusRequest {}).await.unwrap();
+    let status = status.into_inner();
+    assert!(status.being_restored);
     assert_eq!(status.health(), Health::Bad);
     assert!(status.detail.starts_with("a backup is being restored"));
-    let login = GetChallengeRequest {
-        site_code: SITE.into(),
-        device_id: DEVICE.into(),
-    };
     let mut sessions = SessionsClient::new(cluster.channel().await);
-    let refused = [
-        sessions.get_challenge(login).await.map(drop).unwrap_err(),
-        operator
-            .put_program(PutProgramRequest::default())
-            .await
-            .map(drop)
-            .unwrap_err(),
-        operator
-            .verify(VerifyRequest {})
-            .await
-            .map(drop)
-            .unwrap_err(),
-    ];
-    for status in refused {
-        assert_eq!(reason_of(&status), Some(ErrorReason::ShardUnavailable));
+    let login = sessions.get_challenge(device_at(SITE)).await;
+    let put = operator.put_program(PutProgramRequest::default()).await;
+    let verified = operator.verify(VerifyRequest {}).await;
+    for answer in [login.map(drop), put.map(drop), verified.map(drop)] {
+        let status = answer.refused(ErrorReason::ShardUnavailable);
         let why = status.message();
         assert!(why.contains("a backup is being restored"), "{why}");
     }

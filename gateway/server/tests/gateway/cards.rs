@@ -6,15 +6,13 @@ use quorate_link::SealingSecret;
 use quorate_proto::{
     admin::{self, IssueCardsRequest, IssuedCard},
     card,
-    cluster::ClusterView,
     command::CommandBody,
-    ids::ClusterVersion,
     program::Program,
-    query::{Answer, Query},
-    register::{Entitlement, HolderAnswer, RegisterRow},
+    query::Query,
+    register::{Entitlement, RegisterRow},
     sale::SaleRequest,
-    status::{ErrorReason, reason_of},
-    v1::{self, CitizenId, RecordRequest, sessions_client::SessionsClient},
+    status::ErrorReason,
+    v1::{self, CitizenId, RecordRequest},
 };
 use serde_json::Value;
 use tonic::Status;
@@ -23,9 +21,9 @@ use crate::{
     rotation::{Files, keys_of},
     slips,
     support::{
-        self, REQUEST_ID, TestCluster, challenge, device_key, keys,
-        node::{Reply, succeed},
-        open_session, record, view,
+        self, REQUEST_ID, Refused as _, TestCluster, device_key, id, keys,
+        node::{Reply, holder, succeed},
+        record,
     },
 };
 
@@ -39,8 +37,7 @@ struct Fuel {
 impl Fuel {
     async fn start() -> Fuel {
         let mut files = None;
-        let cluster = TestCluster::start_with(1, |config| files = Some(keys_of(config))).await;
-        cluster.elect(1, 1);
+        let cluster = TestCluster::start_configured(|config| files = Some(keys_of(config))).await;
         let scheme = |name: &str, shape: &str| v1::IdSchemeDefinition {
             name: name.into(),
             shapes: vec![shape.into()],
@@ -53,15 +50,10 @@ impl Fuel {
             cards: v1::CardUse::Optional.into(),
             ..support::program()
         };
-        let addresses: Vec<_> = cluster.nodes.iter().map(|it| it.address.clone()).collect();
-        let mut view = ClusterView {
-            version: 2,
-            cluster_version: ClusterVersion::FIFTH,
-            ..view(&addresses, 1)
-        };
+        let mut view = cluster.view(2);
         let program = Program::try_from(program).unwrap().with_version(1);
         view.programs.insert(0, program);
-        cluster.node(1).publish(Some(view), vec![]);
+        cluster.publish(&view).await;
         let fuel = Fuel {
             cluster,
             files: files.unwrap(),
@@ -69,10 +61,6 @@ impl Fuel {
                 .unwrap(),
         };
         fuel.use_keys(&[0, 1]).await;
-        let is_known = async || fuel.issue(Vec::new()).await.is_ok();
-        fuel.cluster
-            .until("the gateway has the program", is_known)
-            .await;
         fuel
     }
 
@@ -102,14 +90,7 @@ impl Fuel {
         };
         self.cluster
             .script(1, move |received| match received.query() {
-                Some(Query::Holder { .. }) => Reply::Answer(Answer::Holder(HolderAnswer {
-                    row: Some(row),
-                    class: row.entitlement.class,
-                    rule: None,
-                    standings: Vec::new(),
-                    denials: Vec::new(),
-                    now_ms: 0,
-                })),
+                Some(Query::Holder { .. }) => Reply::Answer(holder(Some(row))),
                 _ => succeed(received),
             });
     }
@@ -125,21 +106,18 @@ impl Fuel {
     async fn issue(&self, holders: Vec<CitizenId>) -> Result<Vec<IssuedCard>, Status> {
         let program = "fuel".into();
         let mut operator = self.cluster.operator().await;
-        let issued = operator
-            .issue_cards(IssueCardsRequest { program, holders })
-            .await?;
-        Ok(issued.into_inner().cards)
+        let issued = operator.issue_cards(IssueCardsRequest { program, holders });
+        Ok(issued.await?.into_inner().cards)
     }
 
     /// Returns what the shard was asked to record.
     async fn sell(&self, citizen: CitizenId) -> Result<SaleRequest, Status> {
-        let mut terminal = self.cluster.ration().await;
-        let request = terminal.request(RecordRequest {
+        let sale = RecordRequest {
             citizen: Some(citizen),
             program: "fuel".into(),
             ..record(REQUEST_ID)
-        });
-        terminal.client.record(request).await?;
+        };
+        self.cluster.ration().await.record(sale).await?;
         match self.cluster.node(1).commands().pop() {
             Some(CommandBody::RecordSale(record)) => Ok(record.sale),
             other => panic!("{other:?}"),
@@ -148,9 +126,7 @@ impl Fuel {
 
     /// As terminals get them.
     async fn public_keys(&self) -> Value {
-        let mut sessions = SessionsClient::new(self.cluster.channel().await);
-        let login = open_session(challenge(&mut sessions).await, &device_key());
-        let session = sessions.open_session(login).await.unwrap().into_inner();
+        let session = self.cluster.log_in(false).await.unwrap();
         session
             .card_keys
             .iter()
@@ -175,13 +151,6 @@ impl Fuel {
 
 fn text(value: &Value) -> &str {
     value.as_str().unwrap()
-}
-
-fn id(scheme: &str, number: &str) -> CitizenId {
-    CitizenId {
-        scheme: scheme.into(),
-        number: number.into(),
-    }
 }
 
 fn serial(sale: &SaleRequest) -> Option<u32> {
@@ -216,11 +185,9 @@ async fn the_cards_of_the_vectors_are_issued_and_name_their_holders() {
 async fn an_invalid_card_reaches_no_shard_and_its_fault_is_named() {
     let fuel = Fuel::start().await;
     for case in fuel.vectors["invalid"].as_array().unwrap() {
-        let refused = fuel
-            .sell(id(card::SCHEME, text(&case["text"])))
-            .await
-            .unwrap_err();
-        assert_eq!(reason_of(&refused), Some(ErrorReason::InvalidCitizenId));
+        let shown = id(card::SCHEME, text(&case["text"]));
+        let sold = fuel.sell(shown).await;
+        let refused = sold.refused(ErrorReason::InvalidCitizenId);
         let words = match text(&case["fault"]) {
             "not-a-card" => "not a ration card",
             "signature" => "damaged or forged",
@@ -309,9 +276,6 @@ async fn a_holder_who_gets_no_card_does_not_affect_the_others() {
     assert_eq!(audited[0].subject, "program fuel, holders: 4");
     assert!(audited[1].subject.starts_with("person "), "{audited:?}");
 
-    let too_many = fuel
-        .issue(vec![id("PLATE", "CAB1234"); 1001])
-        .await
-        .unwrap_err();
-    assert_eq!(reason_of(&too_many), Some(ErrorReason::InvalidField));
+    let answer = fuel.issue(vec![id("PLATE", "CAB1234"); 1001]).await;
+    answer.refused(ErrorReason::InvalidField);
 }

@@ -4,11 +4,11 @@ use quorate_proto::{
     admin::SetClockBackRequest,
     command::{CommandBody, SetClockBack},
     outcome::{ClockOutcome, Outcome},
-    status::{ErrorReason, METADATA_FIELD, metadata_of, reason_of},
+    status::ErrorReason,
     time::timestamp,
 };
 
-use crate::support::{TestCluster, node::Reply};
+use crate::support::{TestCluster, assert_field, node::Reply};
 
 fn request(shard: u32, reason: &str) -> SetClockBackRequest {
     SetClockBackRequest {
@@ -19,8 +19,7 @@ fn request(shard: u32, reason: &str) -> SetClockBackRequest {
 
 #[tokio::test]
 async fn the_command_names_the_operator_and_the_reason() {
-    let cluster = TestCluster::start().await;
-    let mut client = cluster.operator().await;
+    let (cluster, mut client) = TestCluster::with_operator().await;
     let corrected = ClockOutcome {
         before_ms: 9_000,
         now_ms: 1_000,
@@ -39,8 +38,7 @@ async fn the_command_names_the_operator_and_the_reason() {
 
 #[tokio::test]
 async fn an_unknown_shard_and_a_missing_reason_are_refused() {
-    let cluster = TestCluster::start().await;
-    let mut client = cluster.operator().await;
+    let (cluster, mut client) = TestCluster::with_operator().await;
     for (wrong, field) in [
         // The system shard has no clock.
         (request(0, "bad time server"), "shard"),
@@ -48,9 +46,7 @@ async fn an_unknown_shard_and_a_missing_reason_are_refused() {
         (request(1, " "), "reason"),
     ] {
         let status = client.set_clock_back(wrong).await.unwrap_err();
-        assert_eq!(reason_of(&status), Some(ErrorReason::InvalidField));
-        let named = metadata_of(&status, METADATA_FIELD);
-        assert_eq!(named.as_deref(), Some(field));
+        assert_field(&status, ErrorReason::InvalidField, field);
     }
     assert_eq!(cluster.node(1).commands(), []);
 }

@@ -23,6 +23,10 @@ use crate::{
 const RECORD: &str = "/quorate.v1.Ration/Record";
 const CHECK: &str = "/quorate.v1.Ration/Check";
 
+const JSON: &str = "application/json";
+const INVALID_FIELD: &str = "400 invalid_argument INVALID_FIELD";
+const ROLE_REQUIRED: &str = "403 permission_denied ROLE_REQUIRED";
+
 struct Answer {
     status: u16,
     headers: HeaderMap,
@@ -31,7 +35,7 @@ struct Answer {
 
 impl Answer {
     fn json(&self) -> Value {
-        assert_eq!(self.headers["content-type"], "application/json");
+        assert_eq!(self.headers["content-type"], JSON);
         serde_json::from_slice(&self.body).unwrap()
     }
 
@@ -64,6 +68,10 @@ impl Shop {
         Shop { channel, token }
     }
 
+    fn sale_with(&self, name: &'static str, value: &str) -> Builder {
+        with(self.post(RECORD), name, value)
+    }
+
     fn post(&self, path: &str) -> Builder {
         post(path).header("authorization", format!("Bearer {}", self.token))
     }
@@ -74,7 +82,7 @@ impl Shop {
 }
 
 fn post(path: &str) -> Builder {
-    Request::post(path).header("content-type", "application/json")
+    Request::post(path).header("content-type", JSON)
 }
 
 /// Replaces a header.
@@ -106,22 +114,16 @@ fn sale() -> String {
 
 #[tokio::test]
 async fn a_sale_is_the_same_in_json_in_binary_and_in_grpc() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.ration().await;
-    let request = terminal.request(record(REQUEST_ID));
-    let by_grpc = terminal.client.record(request).await.unwrap().into_inner();
+    let (cluster, terminal) = TestCluster::with_terminal().await;
+    let by_grpc = terminal.sell().await.unwrap();
 
     let shop = Shop::open(&cluster).await;
-    let head = with(shop.post(RECORD), "content-type", "application/proto");
+    let head = shop.sale_with("content-type", "application/proto");
     let binary = shop.send(head, record(REQUEST_ID).encode_to_vec()).await;
     assert_eq!(binary.headers["content-type"], "application/proto");
     assert_eq!(RecordResponse::decode(binary.body).unwrap(), by_grpc);
 
-    let head = with(
-        shop.post(RECORD),
-        "content-type",
-        "Application/JSON; charset=UTF-8",
-    );
+    let head = shop.sale_with("content-type", "Application/JSON; charset=UTF-8");
     let answer = shop.send(head, sale()).await;
     assert_eq!(answer.status, 200);
     assert_eq!(answer.headers["cache-control"], "no-store");
@@ -145,18 +147,15 @@ async fn json_is_decoded_only_after_the_call_was_admitted() {
     let stranger = shop.send(post(RECORD), "{").await;
     assert_eq!(stranger.error(), "401 unauthenticated SESSION_MISSING");
     assert_eq!(stranger.headers["www-authenticate"], "Bearer");
-    let forged = with(post(RECORD), "authorization", "Bearer x");
-    assert_eq!(
-        shop.send(forged, "{").await.error(),
-        "401 unauthenticated SESSION_INVALID"
-    );
-    let late = with(shop.post(RECORD), "connect-timeout-ms", "0");
-    assert_eq!(
-        shop.send(late, "{").await.error(),
-        "504 deadline_exceeded DEADLINE_PASSED"
-    );
-    let admitted = shop.send(shop.post(RECORD), "{").await;
-    assert_eq!(admitted.error(), "400 invalid_argument INVALID_FIELD");
+    let forged = shop.sale_with("authorization", "Bearer x");
+    let late = shop.sale_with("connect-timeout-ms", "0");
+    for (head, error) in [
+        (forged, "401 unauthenticated SESSION_INVALID"),
+        (late, "504 deadline_exceeded DEADLINE_PASSED"),
+        (shop.post(RECORD), INVALID_FIELD),
+    ] {
+        assert_eq!(shop.send(head, "{").await.error(), error);
+    }
 }
 
 #[tokio::test]
@@ -174,15 +173,12 @@ async fn a_mistyped_field_sells_nothing_and_no_error_has_the_id() {
         (sale().replace("\"program\"", &quoted), "body"),
     ] {
         let answer = shop.send(shop.post(RECORD), body).await;
-        assert_eq!(answer.error(), "400 invalid_argument INVALID_FIELD");
+        assert_eq!(answer.error(), INVALID_FIELD);
         assert_eq!(answer.info()["metadata"]["field"], field);
         assert!(!answer.json().to_string().contains(&digits[6..]));
     }
-    let head = with(shop.post(RECORD), "content-type", "application/proto");
-    assert_eq!(
-        shop.send(head, sale()).await.error(),
-        "400 invalid_argument INVALID_FIELD"
-    );
+    let head = shop.sale_with("content-type", "application/proto");
+    assert_eq!(shop.send(head, sale()).await.error(), INVALID_FIELD);
     assert!(cluster.node(1).commands().is_empty());
 }
 
@@ -205,7 +201,7 @@ async fn the_limits_of_grpc_hold_for_json() {
         assert_eq!(answer.error(), too_large);
         assert!(!answer.headers.contains_key("retry-after"));
     }
-    let head = with(shop.post(RECORD), "x-padding", &"x".repeat(4096));
+    let head = shop.sale_with("x-padding", &"x".repeat(4096));
     assert_eq!(shop.send(head, sale()).await.error(), too_large);
 
     for person in 0..10 {
@@ -226,7 +222,7 @@ async fn the_limits_of_grpc_hold_for_json() {
 async fn the_timeout_reaches_the_node_and_a_lost_answer_is_unknown() {
     let cluster = TestCluster::start().await;
     let shop = Shop::open(&cluster).await;
-    let within = |time_ms| with(shop.post(RECORD), "connect-timeout-ms", time_ms);
+    let within = |time_ms| shop.sale_with("connect-timeout-ms", time_ms);
     assert_eq!(shop.send(within("9999999999"), sale()).await.status, 200);
     let time_left_ms = cluster.node(1).received().remove(0).time_left_ms;
     assert!((10_000..=30_000).contains(&time_left_ms), "{time_left_ms}");
@@ -242,7 +238,9 @@ async fn the_timeout_reaches_the_node_and_a_lost_answer_is_unknown() {
 async fn a_request_that_is_no_call_is_told_what_to_change() {
     let cluster = TestCluster::start().await;
     let shop = Shop::open(&cluster).await;
-    let header = |name, value| with(shop.post(RECORD), name, value);
+    let header = |name, value| shop.sale_with(name, value);
+    let of_type = |value| header("content-type", value);
+    let within = |time| header("connect-timeout-ms", time);
     let with_id = format!("/citizens/{CITIZEN}");
     let cases = [
         (post("/"), 404, "the services are "),
@@ -260,30 +258,14 @@ async fn a_request_that_is_no_call_is_told_what_to_change() {
             400,
             "in the body",
         ),
-        (
-            header("content-type", "application/x-www-form-urlencoded"),
-            415,
-            "application/json",
-        ),
-        (
-            header("content-type", "application/json; charset=euc-kr"),
-            415,
-            "UTF-8",
-        ),
-        (
-            header("content-type", "application/connect+json"),
-            415,
-            "application/json",
-        ),
-        (Request::post(RECORD), 415, "application/json"),
+        (of_type("application/x-www-form-urlencoded"), 415, JSON),
+        (of_type("application/json; charset=euc-kr"), 415, "UTF-8"),
+        (of_type("application/connect+json"), 415, JSON),
+        (Request::post(RECORD), 415, JSON),
         (header("content-encoding", "gzip"), 501, "identity"),
         (header("connect-protocol-version", "2"), 400, "version 1"),
-        (header("connect-timeout-ms", "5s"), 400, "milliseconds"),
-        (
-            header("connect-timeout-ms", "12345678901"),
-            400,
-            "milliseconds",
-        ),
+        (within("5s"), 400, "milliseconds"),
+        (within("12345678901"), 400, "milliseconds"),
     ];
     for (head, status, part) in cases {
         let answer = shop.send(head, sale()).await;
@@ -330,16 +312,10 @@ async fn a_connected_system_is_known_by_its_certificate() {
         cluster.channel().await,
         cluster.channel_of(IntegrationRole::Holders).await,
     ] {
-        assert_eq!(
-            read_feed(channel).await,
-            "403 permission_denied ROLE_REQUIRED"
-        );
+        assert_eq!(read_feed(channel).await, ROLE_REQUIRED);
     }
     let reader = cluster.channel_of(IntegrationRole::Feed).await;
-    assert_eq!(
-        read_feed(reader).await,
-        "400 invalid_argument INVALID_FIELD"
-    );
+    assert_eq!(read_feed(reader).await, INVALID_FIELD);
 }
 
 #[tokio::test]
@@ -349,7 +325,7 @@ async fn an_app_reads_a_balance_in_json_within_its_budget() {
     let request = json!({"citizen": citizen, "program": "mask"}).to_string();
     let head = || post("/quorate.v1.Holders/GetBalance");
     let stranger = send(&cluster.channel().await, head(), request.clone()).await;
-    assert_eq!(stranger.error(), "403 permission_denied ROLE_REQUIRED");
+    assert_eq!(stranger.error(), ROLE_REQUIRED);
 
     let answer = send(&app, head(), request.clone()).await;
     assert_eq!(answer.status, 200, "{}", answer.json());

@@ -3,8 +3,6 @@
 use futures_util::future::join_all;
 use quorate_link::IntegrationRole;
 use quorate_proto::{
-    cluster::ClusterView,
-    ids::ClusterVersion,
     query::Query,
     status::{ErrorReason, reason_of, retry_after_of},
     v1::{GetBalanceRequest, holders_client::HoldersClient},
@@ -12,9 +10,8 @@ use quorate_proto::{
 use tonic::{Status, transport::Channel};
 
 use crate::support::{
-    CITIZEN, REQUEST_ID, TestCluster, citizen,
+    CITIZEN, TestCluster, citizen,
     node::{Reply, succeed},
-    record, view,
 };
 
 async fn balance(app: &Channel) -> Result<(), Status> {
@@ -26,32 +23,16 @@ async fn balance(app: &Channel) -> Result<(), Status> {
     client.get_balance(request).await.map(drop)
 }
 
-/// A cluster of version 6, and a connection of an app that has read once.
+/// A cluster, and a connection of an app that has read once.
 pub(crate) async fn start(reads_per_second: u32) -> (TestCluster, Channel) {
-    let cluster = TestCluster::start_with(1, |config| {
+    let cluster = TestCluster::start_configured(|config| {
         config.terminals.as_mut().unwrap().holders.reads_per_second = reads_per_second;
     })
     .await;
-    cluster.elect(1, 1);
     let app = cluster.channel_of(IntegrationRole::Holders).await;
-    let addresses: Vec<_> = cluster.nodes.iter().map(|it| it.address.clone()).collect();
-    let sixth = ClusterView {
-        version: 2,
-        cluster_version: ClusterVersion::SIXTH,
-        ..view(&addresses, 1)
-    };
-    cluster.node(1).publish(Some(sixth), vec![]);
     let is_served = async || balance(&app).await.is_ok();
     cluster.until("an app is served", is_served).await;
     (cluster, app)
-}
-
-#[tokio::test]
-async fn no_node_of_an_earlier_version_is_asked() {
-    let cluster = TestCluster::start().await;
-    let app = cluster.channel_of(IntegrationRole::Holders).await;
-    let refused = balance(&app).await.unwrap_err();
-    assert!(refused.message().contains("cluster version 6"), "{refused}");
 }
 
 #[tokio::test]
@@ -84,10 +65,7 @@ async fn of_a_flood_of_reads_and_many_sales_only_reads_are_rejected() {
         _ => succeed(received),
     });
     let reads = join_all((0..250).map(|_| balance(&app)));
-    let sales = join_all((0..200).map(|_| async {
-        let request = terminal.request(record(REQUEST_ID));
-        terminal.client.clone().record(request).await.map(drop)
-    }));
+    let sales = join_all((0..200).map(|_| terminal.sell()));
     let (reads, sales) = tokio::join!(reads, sales);
     let failed: Vec<_> = sales.into_iter().filter_map(Result::err).collect();
     assert!(failed.is_empty(), "{failed:?}");

@@ -1,10 +1,8 @@
-//! Paper sales that are too old or await confirmation: what operators can do about them, from cluster version 4 on.
+//! Paper sales that are too old or await confirmation: what operators can do about them.
 
 use quorate_proto::{
-    admin::{GetUpgradeRequest, RemoveProgramRequest, ReviewLargeSaleRequest},
-    cluster::ClusterView,
+    admin::{RemoveProgramRequest, ReviewLargeSaleRequest},
     command::CommandBody,
-    ids::ClusterVersion,
     limits::LATE_SLIPS_ACCEPTED_MS,
     outcome::SlipResult,
     query::{Answer, Query},
@@ -16,30 +14,9 @@ use crate::{
     slips::{decided, recorded, slip, upload},
     support::{
         SITE, TestCluster,
-        node::{Reply, last_page, succeed},
-        view,
+        node::{Reply, accept_slips, last_page, succeed},
     },
 };
-
-async fn finish_upgrade(cluster: &TestCluster) {
-    let addresses = [1, 2, 3].map(|node| cluster.node(node).address.clone());
-    let upgraded = ClusterView {
-        version: 2,
-        cluster_version: ClusterVersion::FOURTH,
-        ..view(&addresses, 1)
-    };
-    for node in 1..=3 {
-        cluster
-            .node(node)
-            .publish(Some(upgraded.clone()), Vec::new());
-    }
-    let mut operator = cluster.operator().await;
-    let has_arrived = async || {
-        let answer = operator.get_upgrade(GetUpgradeRequest {}).await.unwrap();
-        answer.into_inner().upgrade.unwrap().cluster_version == 4
-    };
-    cluster.until("the new version", has_arrived).await;
-}
 
 #[tokio::test]
 async fn a_slip_that_is_too_old_needs_a_recent_acceptance() {
@@ -49,17 +26,11 @@ async fn a_slip_that_is_too_old_needs_a_recent_acceptance() {
             if let Some(CommandBody::RecordSlip(_)) = received.command() {
                 return decided(SlipResult::Rejected(SlipRejection::TooOld));
             }
-            let mut reply = succeed(received);
-            if let Reply::Answer(Answer::Device(device)) = &mut reply {
-                device.slips_until_ms = accepted_until_ms;
-            }
-            reply
+            accept_slips(received, accepted_until_ms)
         });
         upload(&cluster, vec![slip(&cluster, 1)]).await[&1].outcome()
     };
     let now_ms = cluster.env.unix_ms();
-    assert_eq!(outcome(Some(now_ms)).await, v1::SlipOutcome::Rejected);
-    finish_upgrade(&cluster).await;
     for stale in [None, Some(now_ms - LATE_SLIPS_ACCEPTED_MS)] {
         assert_eq!(outcome(stale).await, v1::SlipOutcome::Rejected);
     }
@@ -69,7 +40,6 @@ async fn a_slip_that_is_too_old_needs_a_recent_acceptance() {
 #[tokio::test]
 async fn an_awaited_slip_holds_up_the_removal_of_its_program_and_is_decided_without_the_id() {
     let cluster = TestCluster::start().await;
-    finish_upgrade(&cluster).await;
     upload(&cluster, vec![slip(&cluster, 1)]).await;
     let awaited = recorded(&cluster).remove(0);
     let listed = awaited.clone();
@@ -81,10 +51,8 @@ async fn an_awaited_slip_holds_up_the_removal_of_its_program_and_is_decided_with
     });
     let mut operator = cluster.operator().await;
     let program = "mask".to_owned();
-    let refused = operator
-        .remove_program(RemoveProgramRequest { program })
-        .await
-        .unwrap_err();
+    let removal = operator.remove_program(RemoveProgramRequest { program });
+    let refused = removal.await.unwrap_err();
     assert!(
         refused.message().contains("await confirmation"),
         "{refused}"

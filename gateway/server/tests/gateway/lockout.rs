@@ -3,14 +3,12 @@
 use std::time::Duration;
 
 use ed25519_dalek::SigningKey;
-use futures_util::stream;
 use quorate_proto::{
     admin::{
         AcceptDeviceSlipsRequest, EnrollDeviceRequest, ListDevicesRequest, RevokeDeviceRequest,
         admin_client::AdminClient,
     },
     command::{AcceptDeviceSlips, CommandBody, PutDevice, RevokeDevice},
-    encoding::encode,
     ids::{DeviceId, SiteCode},
     internal::{SiteFrame, refusal::Kind},
     outcome::{Outcome, RevocationOutcome},
@@ -18,29 +16,24 @@ use quorate_proto::{
     site::{Device, KeyId, Revocation, RevocationOrder, SiteState},
     status::{ErrorReason, METADATA_FIELD, metadata_of, reason_of},
     v1::{
-        AdjustStockRequest, GetStockRequest, ListSalesRequest, ListSiteSalesRequest,
-        OpenSessionRequest, ReceiveStockRequest, ResumeSalesRequest, SetHeldRequest,
-        SetNoticeRequest, SlipOutcome, StopSalesRequest, UploadSlipsRequest, VoidRequest,
-        WaitForCapacityRequest, ration_client::RationClient, sessions_client::SessionsClient,
+        AdjustStockRequest, GetStockRequest, ListSiteSalesRequest, ReceiveStockRequest,
+        ResumeSalesRequest, SetHeldRequest, SetNoticeRequest, Slip, SlipOutcome, StopSalesRequest,
+        UploadSlipsRequest, WaitForCapacityRequest, ration_client::RationClient,
         slips_client::SlipsClient, stock_client::StockClient,
     },
 };
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::UnboundedReceiverStream;
-use tonic::{Request, Response, Status, transport::Channel};
+use tonic::{Status, transport::Channel};
 
 use crate::{
-    slips::{sign, slip},
+    slips::{open_upload, sign, slip},
     support::{
-        CITIZEN, DEVICE, REQUEST_ID, SITE, TIMEOUT, TestCluster, challenge, check, citizen,
-        device_key,
-        node::{Received, Reply, refuse, site, succeed},
-        open_session, record, with_authorization,
+        DEVICE, REQUEST_ID, Refused as _, SITE, TestCluster, check, device_key, list_sales,
+        node::{Received, Reply, refuse, site, site_frame, site_state, succeed},
+        record, void, with_authorization,
     },
 };
-
-/// Longer than a gateway relies on what it has received, and than a slow machine delays it.
-const PATIENCE: Duration = Duration::from_secs(30);
 
 /// When the slips of the tests were sold is a second before.
 const REVOKED_MS: i64 = 1_583_886_301_250;
@@ -73,22 +66,11 @@ fn revoked(device: &str, public_key: [u8; 32], slips_until_ms: Option<i64>) -> D
 /// All sites of shard 1, as its leader reports them.
 fn report(suspended: bool, revoked_keys: Vec<KeyId>) -> SiteFrame {
     let state = SiteState {
-        profile: site(),
         suspended,
-        notice: String::new(),
-        updated_at_ms: 0,
-        products: Vec::new(),
-        closed: false,
         revoked_keys,
+        ..site_state()
     };
-    SiteFrame {
-        shard: 1,
-        term: 1,
-        snapshot_start: true,
-        snapshot_end: true,
-        sites: vec![encode(&state).into()],
-        ..SiteFrame::default()
-    }
+    site_frame(1, true, &[state])
 }
 
 /// Has node 1 answer logins like this.
@@ -113,13 +95,26 @@ fn device_answer(key: Option<[u8; 32]>, suspended: bool, revoked: Vec<Device>) -
     }))
 }
 
+fn device_is_enrolled(cluster: &TestCluster, is_suspended: bool) {
+    let answer = device_answer(Some(public_key()), is_suspended, vec![]);
+    script_device(cluster, move |_| answer.clone());
+}
+
 fn device_is_revoked(cluster: &TestCluster) {
     script_device(cluster, |_| {
         device_answer(None, false, vec![revoked(DEVICE, public_key(), None)])
     });
 }
 
-fn reason<T>(answer: Result<Response<T>, Status>) -> Option<ErrorReason> {
+/// Revokes the device, and waits until the gateway refuses its session.
+async fn revoke_device(cluster: &TestCluster, token: &str) {
+    device_is_revoked(cluster);
+    let frame = report(false, vec![KeyId::of(&public_key())]);
+    cluster.node(1).set_site_snapshot(vec![frame]);
+    refused(cluster, token, ErrorReason::DeviceRevoked).await;
+}
+
+fn reason<T>(answer: Result<T, Status>) -> Option<ErrorReason> {
     answer.err().and_then(|status| reason_of(&status))
 }
 
@@ -138,18 +133,8 @@ async fn refusals(cluster: &TestCluster, token: &str) -> Vec<Option<ErrorReason>
     vec![
         call!(ration.check(check())),
         call!(ration.record(record(REQUEST_ID))),
-        call!(ration.void(VoidRequest {
-            request_id: id(),
-            citizen: citizen(CITIZEN),
-            program: "mask".into(),
-            sale_request_id: "0190f3a2-7c1b-7d4e-8f00-1234567890ac".into(),
-            sealed_citizen: None,
-        })),
-        call!(ration.list_sales(ListSalesRequest {
-            citizen: citizen(CITIZEN),
-            program: "mask".into(),
-            for_paper_list: false,
-        })),
+        call!(ration.void(void())),
+        call!(ration.list_sales(list_sales(false))),
         call!(ration.wait_for_capacity(WaitForCapacityRequest {})),
         call!(stock.receive_stock(ReceiveStockRequest {
             request_id: id(),
@@ -184,134 +169,83 @@ async fn refusals(cluster: &TestCluster, token: &str) -> Vec<Option<ErrorReason>
     ]
 }
 
+async fn assert_all_refused(cluster: &TestCluster, token: &str, expected: ErrorReason) {
+    let reasons = refusals(cluster, token).await;
+    assert_eq!(reasons, vec![Some(expected); reasons.len()]);
+}
+
 /// Repeats a check until it is refused for this reason.
 async fn refused(cluster: &TestCluster, token: &str, expected: ErrorReason) {
-    let mut client = RationClient::new(cluster.channel().await);
-    let poll = async {
-        loop {
-            let request = with_authorization(check(), &format!("Bearer {token}"));
-            if reason(client.check(request).await) == Some(expected) {
-                return;
-            }
-            cluster.env.sleep(Duration::from_millis(10)).await;
-        }
-    };
-    let refused = cluster.env.timeout(PATIENCE, poll).await;
-    refused.unwrap_or_else(|_| panic!("never refused with {expected:?}"));
-}
-
-async fn log_in(cluster: &TestCluster, for_slips: bool) -> Result<String, Status> {
-    let mut sessions = SessionsClient::new(cluster.channel().await);
-    let request = OpenSessionRequest {
-        for_slips,
-        ..open_session(challenge(&mut sessions).await, &device_key())
-    };
-    let opened = sessions.open_session(request).await?;
-    Ok(opened.into_inner().token)
-}
-
-fn upload(
-    token: &str,
-    slips: Vec<quorate_proto::v1::Slip>,
-) -> Request<impl futures_util::Stream<Item = UploadSlipsRequest> + Send + 'static> {
-    let messages = slips.into_iter();
-    let messages = messages.map(|slip| UploadSlipsRequest { slip: Some(slip) });
-    let messages = stream::iter(messages.collect::<Vec<_>>());
-    with_authorization(messages, &format!("Bearer {token}"))
+    let terminal = cluster.resume(token).await;
+    let is_refused = async || reason(terminal.check(check()).await) == Some(expected);
+    cluster.until(&format!("{expected:?}"), is_refused).await;
 }
 
 /// Uploads one slip and returns its outcome.
-async fn upload_one(
-    cluster: &TestCluster,
-    token: &str,
-    slip: quorate_proto::v1::Slip,
-) -> SlipOutcome {
-    let mut client = SlipsClient::new(cluster.channel().await);
-    let answers = client.upload_slips(upload(token, vec![slip])).await;
-    let answer = answers.unwrap().into_inner().message().await.unwrap();
-    answer.unwrap().outcome()
+async fn upload_one(cluster: &TestCluster, token: &str, slip: Slip) -> SlipOutcome {
+    let answers = open_upload(cluster, token, [Some(slip)]).await;
+    answers.unwrap().message().await.unwrap().unwrap().outcome()
 }
 
 #[tokio::test]
 async fn a_revoked_device_is_refused_in_every_call() {
-    let cluster = TestCluster::start().await;
-    let token = log_in(&cluster, false).await.unwrap();
+    let (cluster, token) = TestCluster::with_token().await;
     let before = refusals(&cluster, &token).await;
     assert!(!before.contains(&Some(ErrorReason::DeviceRevoked)));
     let commands = cluster.node(1).commands().len();
 
-    device_is_revoked(&cluster);
-    let revoked_keys = vec![KeyId::of(&public_key())];
-    let leader = cluster.node(1);
-    leader.set_site_snapshot(vec![report(false, revoked_keys)]);
-    refused(&cluster, &token, ErrorReason::DeviceRevoked).await;
-    let after = refusals(&cluster, &token).await;
-    assert_eq!(after, vec![Some(ErrorReason::DeviceRevoked); before.len()]);
+    revoke_device(&cluster, &token).await;
+    assert_all_refused(&cluster, &token, ErrorReason::DeviceRevoked).await;
 
-    let mut slips = SlipsClient::new(cluster.channel().await);
-    let request = upload(&token, vec![slip(&cluster, 1)]);
-    let uploaded = slips.upload_slips(request).await;
+    let uploaded = open_upload(&cluster, &token, [Some(slip(&cluster, 1))]).await;
     assert_eq!(reason(uploaded), Some(ErrorReason::DeviceRevoked));
     for for_slips in [false, true] {
-        let status = log_in(&cluster, for_slips).await.unwrap_err();
-        assert_eq!(reason_of(&status), Some(ErrorReason::DeviceRevoked));
+        let answer = cluster.log_in(for_slips).await;
+        answer.refused(ErrorReason::DeviceRevoked);
     }
-    assert_eq!(leader.commands().len(), commands, "nothing reached a shard");
+    let after = cluster.node(1).commands().len();
+    assert_eq!(after, commands, "nothing reached a shard");
 }
 
 #[tokio::test]
 async fn a_key_that_another_site_has_revoked_is_refused_before_its_own_site_knows() {
-    let cluster = TestCluster::start().await;
-    let token = log_in(&cluster, false).await.unwrap();
-    let mut frame = report(false, Vec::new());
-    let mut other: SiteState =
-        quorate_proto::encoding::decode_lenient("site", &frame.sites[0]).unwrap();
+    let (cluster, token) = TestCluster::with_token().await;
+    let mut other = site_state();
     other.profile.code = SiteCode::parse("other").unwrap();
     other.revoked_keys = vec![KeyId::of(&public_key())];
-    frame.sites.push(encode(&other).into());
+    let frame = site_frame(1, true, &[site_state(), other]);
     cluster.node(1).set_site_snapshot(vec![frame]);
     refused(&cluster, &token, ErrorReason::DeviceRevoked).await;
-    let status = log_in(&cluster, true).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::DeviceRevoked));
+    let answer = cluster.log_in(true).await;
+    answer.refused(ErrorReason::DeviceRevoked);
 }
 
 #[tokio::test]
 async fn the_revoked_key_of_another_device_does_not_matter() {
-    let cluster = TestCluster::start().await;
-    let token = log_in(&cluster, false).await.unwrap();
+    let (cluster, token) = TestCluster::with_token().await;
     let other = SigningKey::from_bytes(&[9; 32]).verifying_key();
     let revoked_keys = vec![KeyId::of(&other.to_bytes())];
     let leader = cluster.node(1);
     leader.set_site_snapshot(vec![report(true, Vec::new())]);
     // Once the gateway follows the feed, lift the suspension and report the other key in one frame.
-    script_device(&cluster, |_| {
-        device_answer(Some(public_key()), true, vec![])
-    });
+    device_is_enrolled(&cluster, true);
     refused(&cluster, &token, ErrorReason::SiteSuspended).await;
-    script_device(&cluster, |_| {
-        device_answer(Some(public_key()), false, vec![])
-    });
+    device_is_enrolled(&cluster, false);
     leader.set_site_snapshot(vec![report(false, revoked_keys)]);
-    let mut client = RationClient::new(cluster.channel().await);
-    let poll = async {
-        loop {
-            let request = with_authorization(check(), &format!("Bearer {token}"));
-            match client.check(request).await {
-                Ok(_) => return,
-                Err(status) => {
-                    assert_eq!(reason_of(&status), Some(ErrorReason::SiteSuspended));
-                }
-            }
-            cluster.env.sleep(Duration::from_millis(10)).await;
-        }
+    let terminal = cluster.resume(&token).await;
+    let is_served = async || {
+        let Err(status) = terminal.check(check()).await else {
+            return true;
+        };
+        assert_eq!(reason_of(&status), Some(ErrorReason::SiteSuspended));
+        false
     };
-    cluster.env.timeout(PATIENCE, poll).await.unwrap();
+    cluster.until("the end of the suspension", is_served).await;
 }
 
 #[tokio::test]
 async fn an_open_upload_ends_when_its_device_is_revoked() {
-    let cluster = TestCluster::start().await;
-    let token = log_in(&cluster, false).await.unwrap();
+    let (cluster, token) = TestCluster::with_token().await;
     let (sender, receiver) = mpsc::unbounded_channel();
     let send = |number| {
         let slip = Some(slip(&cluster, number));
@@ -325,37 +259,26 @@ async fn an_open_upload_ends_when_its_device_is_revoked() {
     let first = answers.message().await.unwrap().unwrap();
     assert_eq!(first.outcome(), SlipOutcome::Accepted);
 
-    device_is_revoked(&cluster);
-    let revoked_keys = vec![KeyId::of(&public_key())];
-    let leader = cluster.node(1);
-    leader.set_site_snapshot(vec![report(false, revoked_keys)]);
-    refused(&cluster, &token, ErrorReason::DeviceRevoked).await;
-    let commands = leader.commands().len();
+    revoke_device(&cluster, &token).await;
+    let commands = cluster.node(1).commands().len();
     send(2);
-    let status = answers.message().await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::DeviceRevoked));
-    assert_eq!(leader.commands().len(), commands);
+    answers.message().await.refused(ErrorReason::DeviceRevoked);
+    assert_eq!(cluster.node(1).commands().len(), commands);
 }
 
 #[tokio::test]
 async fn a_gateway_without_a_site_feed_asks_the_shard() {
-    let mut cluster = TestCluster::start().await;
-    let token = log_in(&cluster, false).await.unwrap();
+    let (mut cluster, token) = TestCluster::with_token().await;
     device_is_revoked(&cluster);
     // It has the same keys, so it accepts the token, but it has received nothing about devices.
     cluster.change_gateway().await;
-    let refused = refusals(&cluster, &token).await;
-    assert_eq!(
-        refused,
-        vec![Some(ErrorReason::DeviceRevoked); refused.len()]
-    );
+    assert_all_refused(&cluster, &token, ErrorReason::DeviceRevoked).await;
     assert_eq!(cluster.node(1).commands(), []);
 }
 
 #[tokio::test]
 async fn a_silent_site_feed_is_not_relied_on() {
-    let cluster = TestCluster::start().await;
-    let token = log_in(&cluster, false).await.unwrap();
+    let (cluster, token) = TestCluster::with_token().await;
     // The only report that ever arrives is older than the revocation.
     let leader = cluster.node(1);
     leader.set_site_snapshot(vec![report(false, Vec::new())]);
@@ -365,33 +288,25 @@ async fn a_silent_site_feed_is_not_relied_on() {
 
 #[tokio::test]
 async fn sales_go_on_while_the_sites_shard_does_not_answer() {
-    let mut cluster = TestCluster::start().await;
-    let token = log_in(&cluster, false).await.unwrap();
+    let (mut cluster, token) = TestCluster::with_token().await;
     let asked = cluster.node(1).device_keys_read();
     script_device(&cluster, |_| Reply::Silence);
-    let mut client = RationClient::new(cluster.channel().await);
-    let sell = async || {
-        let mut request = with_authorization(record(REQUEST_ID), &format!("Bearer {token}"));
-        request.set_timeout(TIMEOUT);
-        client.clone().record(request).await
+    let terminal = cluster.resume(&token).await;
+    let has_asked_again = async || {
+        terminal.sell().await.unwrap();
+        cluster.node(1).device_keys_read() > asked
     };
-    let poll = async {
-        // Until the gateway has asked again and got no answer.
-        while cluster.node(1).device_keys_read() == asked {
-            sell().await.unwrap();
-            cluster.env.sleep(Duration::from_millis(10)).await;
-        }
-        sell().await.unwrap();
-    };
-    cluster.env.timeout(PATIENCE, poll).await.unwrap();
+    cluster
+        .until("a query without an answer", has_asked_again)
+        .await;
+    terminal.sell().await.unwrap();
 
     // A gateway that has never known anything about the device lets nobody in.
     cluster.change_gateway().await;
     let commands = cluster.node(1).commands().len();
-    client = RationClient::new(cluster.channel().await);
-    let mut request = with_authorization(record(REQUEST_ID), &format!("Bearer {token}"));
-    request.set_timeout(Duration::from_millis(500));
-    let status = client.record(request).await.unwrap_err();
+    let terminal = cluster.resume(&token).await;
+    let sold = terminal.sell_within(Duration::from_millis(500)).await;
+    let status = sold.unwrap_err();
     let reason = reason_of(&status);
     assert!(reason.is_none_or(ErrorReason::retryable), "{status:?}");
     assert_eq!(cluster.node(1).commands().len(), commands);
@@ -407,41 +322,30 @@ async fn what_a_replica_lacks_is_no_reason_to_refuse_a_device_for_good() {
         }
     };
     replicas_answer(None);
-    let refused = log_in(&cluster, false).await.unwrap_err();
+    let refused = cluster.log_in(false).await.unwrap_err();
     assert!(reason_of(&refused).unwrap().retryable(), "{refused:?}");
     replicas_answer(Some(public_key()));
-    log_in(&cluster, false).await.unwrap();
+    cluster.token().await;
 }
 
 #[tokio::test]
 async fn a_suspended_site_can_only_upload_slips() {
-    let cluster = TestCluster::start().await;
-    let token = log_in(&cluster, false).await.unwrap();
-    script_device(&cluster, |_| {
-        device_answer(Some(public_key()), true, vec![])
-    });
+    let (cluster, token) = TestCluster::with_token().await;
+    device_is_enrolled(&cluster, true);
     cluster
         .node(1)
         .set_site_snapshot(vec![report(true, Vec::new())]);
     refused(&cluster, &token, ErrorReason::SiteSuspended).await;
-    let refused = refusals(&cluster, &token).await;
-    assert_eq!(
-        refused,
-        vec![Some(ErrorReason::SiteSuspended); refused.len()]
-    );
+    assert_all_refused(&cluster, &token, ErrorReason::SiteSuspended).await;
 
-    let status = log_in(&cluster, false).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::SiteSuspended));
-    let for_slips = log_in(&cluster, true).await.unwrap();
+    let answer = cluster.log_in(false).await;
+    answer.refused(ErrorReason::SiteSuspended);
+    let for_slips = cluster.log_in(true).await.unwrap().token;
     for (number, token) in [(1, &token), (2, &for_slips)] {
         let outcome = upload_one(&cluster, token, slip(&cluster, number)).await;
         assert_eq!(outcome, SlipOutcome::Accepted);
     }
-    let refused = refusals(&cluster, &for_slips).await;
-    assert_eq!(
-        refused,
-        vec![Some(ErrorReason::SiteSuspended); refused.len()]
-    );
+    assert_all_refused(&cluster, &for_slips, ErrorReason::SiteSuspended).await;
 }
 
 #[tokio::test]
@@ -459,7 +363,7 @@ async fn slips_of_a_revoked_device_wait_for_an_operator() {
             ),
         }
     };
-    let token = log_in(&cluster, false).await.unwrap();
+    let token = cluster.token().await;
     let by_lost_device = |number| {
         let mut slip = slip(&cluster, number);
         slip.device_id = "till-2".into();
@@ -480,6 +384,15 @@ async fn slips_of_a_revoked_device_wait_for_an_operator() {
     forged.quantity = 1;
     let outcome = upload_one(&cluster, &token, forged).await;
     assert_eq!(outcome, SlipOutcome::Rejected);
+}
+
+fn enrolment(device_id: &str, replace_reason: &str) -> EnrollDeviceRequest {
+    EnrollDeviceRequest {
+        site_code: SITE.into(),
+        device_id: device_id.into(),
+        public_key: public_key().to_vec().into(),
+        replace_reason: replace_reason.into(),
+    }
 }
 
 /// Errors name the device if the site has none of that name.
@@ -509,8 +422,7 @@ async fn unknown_device(cluster: &TestCluster, client: &mut AdminClient<Channel>
 
 #[tokio::test]
 async fn operators_revoke_replace_and_list_devices() {
-    let cluster = TestCluster::start().await;
-    let mut client = cluster.operator().await;
+    let (cluster, mut client) = TestCluster::with_operator().await;
     let (site_code, device_id) = (
         SiteCode::parse(SITE).unwrap(),
         DeviceId::parse(DEVICE).unwrap(),
@@ -547,8 +459,8 @@ async fn operators_revoke_replace_and_list_devices() {
         (&*revocation.operator, &*revocation.reason),
         ("kim", "stolen")
     );
-    let status = client.revoke_device(revoke(" ")).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::InvalidField));
+    let answer = client.revoke_device(revoke(" ")).await;
+    answer.refused(ErrorReason::InvalidField);
 
     let accept = AcceptDeviceSlipsRequest {
         site_code: SITE.into(),
@@ -556,12 +468,7 @@ async fn operators_revoke_replace_and_list_devices() {
         sold_until: None,
     };
     client.accept_device_slips(accept).await.unwrap();
-    let replace = EnrollDeviceRequest {
-        site_code: SITE.into(),
-        device_id: DEVICE.into(),
-        public_key: public_key().to_vec().into(),
-        replace_reason: "stolen".into(),
-    };
+    let replace = enrolment(DEVICE, "stolen");
     client.enroll_device(replace).await.unwrap();
     // Other sites refuse the key, too.
     let block = CommandBody::BlockKey {
@@ -601,7 +508,7 @@ async fn operators_revoke_replace_and_list_devices() {
 
 #[tokio::test]
 async fn a_key_that_is_revoked_while_it_is_enrolled_is_revoked_at_its_new_site() {
-    let cluster = TestCluster::start().await;
+    let (cluster, mut client) = TestCluster::with_operator().await;
     let is_blocked = std::sync::atomic::AtomicBool::new(false);
     cluster.script(1, move |received| {
         match (received.command(), received.query()) {
@@ -618,19 +525,9 @@ async fn a_key_that_is_revoked_while_it_is_enrolled_is_revoked_at_its_new_site()
             _ => succeed(received),
         }
     });
-    let enroll = EnrollDeviceRequest {
-        site_code: SITE.into(),
-        device_id: DEVICE.into(),
-        public_key: public_key().to_vec().into(),
-        replace_reason: String::new(),
-    };
-    let status = cluster
-        .operator()
-        .await
-        .enroll_device(enroll)
-        .await
-        .unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::DeviceKeyConflict));
+    let enroll = enrolment(DEVICE, "");
+    let answer = client.enroll_device(enroll).await;
+    answer.refused(ErrorReason::DeviceKeyConflict);
     let commands = cluster.node(1).commands();
     assert!(
         matches!(
@@ -651,13 +548,8 @@ async fn a_key_that_any_site_has_revoked_is_not_enrolled() {
         _ => succeed(received),
     });
     let mut client = cluster.operator().await;
-    let enroll = EnrollDeviceRequest {
-        site_code: SITE.into(),
-        device_id: "till-9".into(),
-        public_key: public_key().to_vec().into(),
-        replace_reason: String::new(),
-    };
-    let status = client.enroll_device(enroll).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::DeviceKeyConflict));
+    let enroll = enrolment("till-9", "");
+    let answer = client.enroll_device(enroll).await;
+    answer.refused(ErrorReason::DeviceKeyConflict);
     assert_eq!(cluster.node(1).commands(), []);
 }

@@ -6,14 +6,10 @@ use std::{
     sync::{Arc, Mutex},
 };
 
-use quorate_link::{Operator, OperatorRole, Role};
-use quorate_proto::{
-    admin::{SuspendSiteRequest, admin_client::AdminClient},
-    v1::RecordRequest,
-};
-use tonic::Status;
+use quorate_link::OperatorRole;
+use quorate_proto::admin::{SuspendSiteRequest, admin_client::AdminClient};
 
-use crate::support::{CITIZEN, REQUEST_ID, TestCluster, check, citizen, record};
+use crate::support::{CITIZEN, TestCluster, check, operator_with, sale_to};
 
 /// Everything that was logged.
 #[derive(Clone, Default)]
@@ -41,22 +37,13 @@ async fn no_log_line_contains_a_national_id() {
         .with_writer(move || writer.clone())
         .init();
 
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.ration().await;
+    let (cluster, terminal) = TestCluster::with_terminal().await;
     for number in [CITIZEN, "900230-1234568", "900101-12345"] {
-        let message = RecordRequest {
-            citizen: citizen(number),
-            ..record(REQUEST_ID)
-        };
-        let request = terminal.request(message);
-        let _: Result<_, Status> = terminal.client.record(request).await;
+        drop(terminal.record(sale_to("KR-RRN", number)).await);
     }
 
     // The audit log names only operators who were admitted.
-    let auditor = Role::Operator(Operator {
-        name: "curious".to_owned(),
-        roles: [OperatorRole::Auditor].into(),
-    });
+    let auditor = operator_with("curious", OperatorRole::Auditor);
     let mut operator = AdminClient::new(cluster.channel_as(auditor).await);
     let suspend = SuspendSiteRequest::default();
     operator.suspend_site(suspend).await.unwrap_err();

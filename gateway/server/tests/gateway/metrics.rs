@@ -9,19 +9,15 @@ use quorate_proto::v1::{HandInSlipsRequest, Slip, ration_client::RationClient};
 use crate::{
     http_client::{get, request},
     slips::slip,
-    support::{REQUEST_ID, TestCluster, check, record},
+    support::{TestCluster, check, record},
 };
 
 #[tokio::test]
 async fn calls_and_their_results_are_counted() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.ration().await;
-    let sale = terminal.request(record(REQUEST_ID));
-    terminal.client.record(sale).await.unwrap();
-    let malformed = terminal.request(record("no id"));
-    terminal.client.record(malformed).await.unwrap_err();
-    let question = terminal.request(check());
-    terminal.client.check(question).await.unwrap();
+    let (cluster, terminal) = TestCluster::with_terminal().await;
+    terminal.sell().await.unwrap();
+    terminal.record(record("no id")).await.unwrap_err();
+    terminal.check(check()).await.unwrap();
     let mut without_session = RationClient::new(cluster.channel().await);
     without_session.check(check()).await.unwrap_err();
     let mut terminal = cluster.slips().await;

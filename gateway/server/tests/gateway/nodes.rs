@@ -1,45 +1,27 @@
 //! Which nodes a gateway trusts and waits for: other foundings, silent nodes, and too few of them.
 
-use std::{
-    sync::{Arc, Mutex},
-    time::Duration,
-};
+use std::time::Duration;
 
-use quorate_link::{BoxFuture, Clock, Env};
 use quorate_proto::{
     admin::{FinishUpgradeRequest, GetStatusRequest, PutProgramRequest},
     cluster::ClusterView,
     ids::FoundingId,
-    status::{ErrorReason, reason_of},
+    status::ErrorReason,
 };
-use tonic::{Request, Status};
+use tonic::Status;
 
 use crate::{
+    floods::TestClock,
     readiness::{await_not_ready, await_ready},
-    support::{REQUEST_ID, TestCluster, node::ScriptedNode, program, record, view},
+    support::{Refused as _, TestCluster, node::ScriptedNode, program, within},
 };
 
 /// The view of these nodes in a founding. Nodes 1 to 3 have all replicas.
 fn view_of(cluster: &TestCluster, founding: u64, version: u64) -> ClusterView {
-    let addresses: Vec<_> = cluster.nodes.iter().map(|it| it.address.clone()).collect();
     ClusterView {
-        version,
         founding: Some(FoundingId::new(founding)),
-        ..view(&addresses, 1)
+        ..cluster.view(version)
     }
-}
-
-/// Publishes a view at all nodes, and waits until the gateway has it.
-async fn publish(cluster: &TestCluster, view: &ClusterView) {
-    for node in &cluster.nodes {
-        node.publish(Some(view.clone()), vec![]);
-    }
-    let mut operator = cluster.operator().await;
-    let has_it = async || {
-        let status = operator.get_status(GetStatusRequest {}).await.unwrap();
-        status.get_ref().view_version == view.version
-    };
-    cluster.until("the view", has_it).await;
 }
 
 /// Starts nodes 4 to 6, which have no replicas.
@@ -48,16 +30,10 @@ async fn add_nodes(cluster: &mut TestCluster) {
         let node = ScriptedNode::start(id, &cluster.authority, &cluster.env).await;
         cluster.nodes.push(node);
     }
-    publish(cluster, &view_of(cluster, 7, 2)).await;
+    cluster.publish(&view_of(cluster, 7, 2)).await;
     for node in &cluster.nodes {
         node.connected().await;
     }
-}
-
-async fn sell(cluster: &TestCluster) {
-    let mut terminal = cluster.ration().await;
-    let request = terminal.request(record(REQUEST_ID));
-    terminal.client.record(request).await.unwrap();
 }
 
 #[tokio::test]
@@ -65,8 +41,8 @@ async fn commands_carry_the_policy_version_and_idle_streams_are_kept_alive() {
     let cluster = TestCluster::start().await;
     let mut view = view_of(&cluster, 7, 2);
     view.programs[0] = view.programs[0].clone().with_version(5);
-    publish(&cluster, &view).await;
-    sell(&cluster).await;
+    cluster.publish(&view).await;
+    cluster.ration().await.sell().await.unwrap();
     let sale = cluster.node(1).received().pop().unwrap();
     assert_eq!(sale.policy_version, view.policy_version());
     let kept_alive = async || cluster.node(2).keepalives() >= 3;
@@ -76,7 +52,7 @@ async fn commands_carry_the_policy_version_and_idle_streams_are_kept_alive() {
 #[tokio::test]
 async fn a_node_of_another_founding_is_ignored_also_as_a_seed() {
     let mut cluster = TestCluster::start().await;
-    publish(&cluster, &view_of(&cluster, 7, 2)).await;
+    cluster.publish(&view_of(&cluster, 7, 2)).await;
     cluster.elect(2, 2);
     let rehearsal = view_of(&cluster, 8, 99);
     let stray = cluster.node(1);
@@ -90,7 +66,7 @@ async fn a_node_of_another_founding_is_ignored_also_as_a_seed() {
             detail.contains("another founding")
         };
         cluster.until("the stray node's status", is_shown).await;
-        sell(&cluster).await;
+        cluster.ration().await.sell().await.unwrap();
         assert_eq!(cluster.node(1).commands(), []);
         cluster.change_gateway().await;
     }
@@ -99,7 +75,7 @@ async fn a_node_of_another_founding_is_ignored_also_as_a_seed() {
 #[tokio::test]
 async fn a_gateway_does_not_follow_a_cluster_that_is_founded_anew() {
     let cluster = TestCluster::start().await;
-    publish(&cluster, &view_of(&cluster, 7, 2)).await;
+    cluster.publish(&view_of(&cluster, 7, 2)).await;
     let token = cluster.token().await;
     for node in &cluster.nodes {
         node.publish(Some(view_of(&cluster, 8, 3)), vec![]);
@@ -111,7 +87,7 @@ async fn a_gateway_does_not_follow_a_cluster_that_is_founded_anew() {
 #[tokio::test]
 async fn a_gateway_that_finds_only_a_stray_node_sells_nothing_until_the_others_answer() {
     let mut cluster = TestCluster::start().await;
-    publish(&cluster, &view_of(&cluster, 7, 2)).await;
+    cluster.publish(&view_of(&cluster, 7, 2)).await;
     let token = cluster.token().await;
     cluster.elect(2, 2);
     let rehearsal = view_of(&cluster, 8, 99);
@@ -122,43 +98,19 @@ async fn a_gateway_that_finds_only_a_stray_node_sells_nothing_until_the_others_a
 
     cluster.nodes[1..].iter().for_each(|it| it.set_down(false));
     await_ready(&cluster).await;
-    sell(&cluster).await;
+    cluster.ration().await.sell().await.unwrap();
     assert_eq!(cluster.node(1).commands(), []);
-}
-
-/// A clock that can skip time.
-struct SkippingClock {
-    real: Env,
-    skipped: Mutex<Duration>,
-}
-
-impl Clock for SkippingClock {
-    fn unix_ms(&self) -> i64 {
-        self.real.unix_ms()
-    }
-
-    fn monotonic(&self) -> Duration {
-        self.real.monotonic() + *self.skipped.lock().unwrap()
-    }
-
-    fn sleep(&self, time: Duration) -> BoxFuture<'static, ()> {
-        self.real.sleep(time)
-    }
 }
 
 #[tokio::test]
 async fn a_gateway_that_reaches_only_a_leader_stops_selling_before_it_can_miss_a_rule() {
     let mut cluster = TestCluster::start().await;
-    let clock = Arc::new(SkippingClock {
-        real: cluster.env.clone(),
-        skipped: Mutex::default(),
-    });
-    cluster.env.clock = clock.clone();
+    let clock = TestClock::install(&mut cluster);
     cluster.change_gateway().await;
     let token = cluster.token().await;
     await_ready(&cluster).await;
     cluster.nodes[1..].iter().for_each(|it| it.set_down(true));
-    sell(&cluster).await;
+    cluster.ration().await.sell().await.unwrap();
     // The connections of a gateway that has stalled do not count either.
     *clock.skipped.lock().unwrap() = Duration::from_secs(25);
     await_not_ready(&cluster, &token, "too few nodes").await;
@@ -174,8 +126,7 @@ async fn a_silent_replica_of_the_system_shard_gets_one_proposal_and_other_nodes_
     cluster.node(2).hang();
     cluster.node(3).decide(Err(not_leader));
     let mut operator = cluster.operator().await;
-    let mut request = Request::new(FinishUpgradeRequest {});
-    request.set_timeout(Duration::from_secs(30));
+    let request = within(Duration::from_secs(30), FinishUpgradeRequest {});
     let elect = async {
         let is_repeated = async || cluster.node(3).proposals().len() >= 3;
         cluster.until("three rounds", is_repeated).await;
@@ -195,7 +146,7 @@ async fn no_rule_is_scheduled_while_half_of_the_nodes_would_miss_it() {
     cluster.nodes[4..].iter().for_each(|it| it.set_down(true));
     let mut view = view_of(&cluster, 7, 3);
     view.unresponsive = vec![view.nodes[3].id];
-    publish(&cluster, &view).await;
+    cluster.publish(&view).await;
     let operator = cluster.operator().await;
     let put = async |immediate| {
         let request = PutProgramRequest {
@@ -205,8 +156,7 @@ async fn no_rule_is_scheduled_while_half_of_the_nodes_would_miss_it() {
         };
         operator.clone().put_program(request).await
     };
-    let refusal = put(false).await.unwrap_err();
-    assert_eq!(reason_of(&refusal), Some(ErrorReason::InvalidField));
+    let refusal = put(false).await.refused(ErrorReason::InvalidField);
     assert!(refusal.message().contains("nodes 4, 5, 6"), "{refusal}");
     assert_eq!(cluster.node(1).proposals(), []);
     put(true).await.unwrap();

@@ -12,20 +12,20 @@ use quorate_proto::{
     },
     cluster::{SettingChange, SystemOutcome},
     counts::{AuditedStock, RecordTotals, ShardSummary, ShardTotals, SoldUnits, StockAudit},
-    ids::{ProgramId, RequestId, ShardId, SiteCode, SiteKey},
+    ids::{RequestId, ShardId, SiteCode, SiteKey},
     internal::{ReplicaReport, StatusResponse},
     outcome::{Outcome, PutDeviceOutcome},
     program::{Program, sample},
     sale::SaleKind,
-    status::{ErrorReason, METADATA_FIELD, metadata_of, reason_of},
-    stock::{DeliveredRow, OutboxKind, OutboxRow, SiteSale, StockRecord},
+    status::ErrorReason,
+    stock::{DeliveredRow, OutboxKind, OutboxRow, StockRecord},
 };
-use tonic::{Request, Status, transport::Channel};
+use tonic::{Status, transport::Channel};
 
 use crate::support::{
-    DEVICE, SITE, TestCluster, device_key,
-    node::{Reply, product, succeed},
-    program, view,
+    DEVICE, Refused as _, SITE, TestCluster, assert_field, device_key,
+    node::{Reply, product, site_sale, succeed},
+    program, within,
 };
 
 fn site(code: &str) -> Site {
@@ -38,12 +38,6 @@ fn site(code: &str) -> Site {
         longitude: None,
         region: "r".into(),
     }
-}
-
-fn within_two_seconds<T>(message: T) -> Request<T> {
-    let mut request = Request::new(message);
-    request.set_timeout(Duration::from_secs(2));
-    request
 }
 
 /// The status of a healthy node; node 1 leads every shard.
@@ -68,8 +62,7 @@ fn status_of(node: u64) -> StatusResponse {
 
 #[tokio::test]
 async fn nodes_that_do_not_answer_have_an_unknown_status() {
-    let cluster = TestCluster::start().await;
-    let mut client = cluster.operator().await;
+    let (cluster, mut client) = TestCluster::with_operator().await;
     cluster.node(1).set_status(status_of(1));
     cluster.node(2).set_status(status_of(2));
     let status = client.get_status(GetStatusRequest {}).await.unwrap();
@@ -87,9 +80,6 @@ async fn nodes_that_do_not_answer_have_an_unknown_status() {
 /// Three sales of five units.
 fn summary(digest: u8) -> ShardSummary {
     ShardSummary {
-        was_split: false,
-        registers: None,
-        digest: [digest; 32],
         totals: ShardTotals {
             grants: 3,
             units_granted: 5,
@@ -102,6 +92,7 @@ fn summary(digest: u8) -> ShardSummary {
             ..RecordTotals::default()
         },
         programs: vec![Program::try_from(program()).unwrap().with_version(1)],
+        ..system_summary(digest)
     }
 }
 
@@ -128,8 +119,7 @@ async fn verify(client: &mut AdminClient<Channel>) -> VerifyResponse {
 
 #[tokio::test]
 async fn verify_compares_replicas_at_one_log_index() {
-    let cluster = TestCluster::start().await;
-    let mut client = cluster.operator().await;
+    let (cluster, mut client) = TestCluster::with_operator().await;
     cluster.node(1).set_audits([Some(StockAudit::default())]);
     for node in 1..=2 {
         agree(&cluster, node);
@@ -180,7 +170,9 @@ async fn verify_compares_the_other_shards_if_one_does_not_answer() {
         2 => Reply::Silence,
         _ => succeed(received),
     });
-    let verified = client.verify(within_two_seconds(VerifyRequest {})).await;
+    let verified = client
+        .verify(within(Duration::from_secs(2), VerifyRequest {}))
+        .await;
     let shards = verified.unwrap().into_inner().shards;
     let healths: Vec<_> = shards.iter().map(|shard| shard.health()).collect();
     assert_eq!(healths, [Health::Ok, Health::Ok, Health::Unknown]);
@@ -212,17 +204,7 @@ fn audits(sold: u64) -> [Option<StockAudit>; 2] {
         site_code: code,
         request_id: RequestId::from_bytes([7; 16]).unwrap(),
         sold_at_ms: 0,
-        sale: SiteSale {
-            program: ProgramId::parse("mask").unwrap(),
-            product: product(),
-            quantity: 2,
-            kind: SaleKind::Online,
-            over_by: 0,
-            voided_at_ms: None,
-            granted: None,
-            line: None,
-            flag: None,
-        },
+        sale: site_sale(SaleKind::Online, 2, 0),
     };
     let citizens = StockAudit {
         clock_ms: 2_000,
@@ -235,8 +217,7 @@ fn audits(sold: u64) -> [Option<StockAudit>; 2] {
 
 #[tokio::test]
 async fn verify_compares_stock_with_sales_except_those_in_the_outbox() {
-    let cluster = TestCluster::start().await;
-    let mut client = cluster.operator().await;
+    let (cluster, mut client) = TestCluster::with_operator().await;
     for node in 1..=3 {
         agree(&cluster, node);
     }
@@ -267,8 +248,7 @@ async fn verify_compares_stock_with_sales_except_those_in_the_outbox() {
 
 #[tokio::test]
 async fn each_batch_of_an_import_is_answered_in_order() {
-    let cluster = TestCluster::start().await;
-    let mut client = cluster.operator().await;
+    let (cluster, mut client) = TestCluster::with_operator().await;
     let batch = |count: u32| ImportSitesRequest {
         sites: (0..count).map(|n| site(&n.to_string())).collect(),
     };
@@ -282,8 +262,7 @@ async fn each_batch_of_an_import_is_answered_in_order() {
 
 #[tokio::test]
 async fn an_invalid_batch_changes_nothing() {
-    let cluster = TestCluster::start().await;
-    let mut client = cluster.operator().await;
+    let (cluster, mut client) = TestCluster::with_operator().await;
     let cases = [
         (vec![site("A"), site("a b")], "sites[1].code"),
         (vec![site("A"); 1001], "sites"),
@@ -292,17 +271,14 @@ async fn an_invalid_batch_changes_nothing() {
         let batches = stream::iter([ImportSitesRequest { sites }]);
         let mut answers = client.import_sites(batches).await.unwrap().into_inner();
         let status = answers.next().await.unwrap().unwrap_err();
-        assert_eq!(reason_of(&status), Some(ErrorReason::InvalidField));
-        let named = metadata_of(&status, METADATA_FIELD);
-        assert_eq!(named.as_deref(), Some(field));
+        assert_field(&status, ErrorReason::InvalidField, field);
     }
     assert!(cluster.node(1).received().is_empty());
 }
 
 #[tokio::test]
 async fn devices_are_enrolled_with_a_valid_key() {
-    let cluster = TestCluster::start().await;
-    let mut client = cluster.operator().await;
+    let (cluster, mut client) = TestCluster::with_operator().await;
     let key = device_key().verifying_key();
     let enroll = |key: &[u8]| EnrollDeviceRequest {
         site_code: SITE.into(),
@@ -314,8 +290,8 @@ async fn devices_are_enrolled_with_a_valid_key() {
     assert!(!response.into_inner().already_enrolled);
 
     for too_short in [&key.as_bytes()[..31], &[]] {
-        let status = client.enroll_device(enroll(too_short)).await.unwrap_err();
-        assert_eq!(reason_of(&status), Some(ErrorReason::InvalidField));
+        let answer = client.enroll_device(enroll(too_short)).await;
+        answer.refused(ErrorReason::InvalidField);
     }
     let refusals = [
         (PutDeviceOutcome::SiteUnknown, ErrorReason::UnknownSite),
@@ -331,15 +307,13 @@ async fn devices_are_enrolled_with_a_valid_key() {
             None => succeed(received),
         });
         let request = enroll(key.as_bytes());
-        let status = client.enroll_device(request).await.unwrap_err();
-        assert_eq!(reason_of(&status), Some(reason));
+        client.enroll_device(request).await.refused(reason);
     }
 }
 
 #[tokio::test]
 async fn a_program_is_proposed_to_the_leader_of_the_system_shard() {
-    let cluster = TestCluster::start().await;
-    let mut client = cluster.operator().await;
+    let (cluster, mut client) = TestCluster::with_operator().await;
     let request = PutProgramRequest {
         program: Some(program()),
         ..PutProgramRequest::default()
@@ -350,15 +324,14 @@ async fn a_program_is_proposed_to_the_leader_of_the_system_shard() {
     assert_eq!(cluster.node(1).proposals(), [expected]);
 
     let empty = PutProgramRequest::default();
-    let status = client.put_program(empty).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::InvalidField));
+    let answer = client.put_program(empty).await;
+    answer.refused(ErrorReason::InvalidField);
 }
 
 /// The refusal may be a consequence of the first attempt, whose answer was lost.
 #[tokio::test]
 async fn a_change_that_may_have_been_recorded_is_not_reported_as_refused() {
-    let cluster = TestCluster::start().await;
-    let mut operator = cluster.operator().await;
+    let (cluster, mut operator) = TestCluster::with_operator().await;
     let refused = SystemOutcome {
         refused: Some("the upgrade is finished".to_owned()),
         ..SystemOutcome::default()
@@ -367,40 +340,38 @@ async fn a_change_that_may_have_been_recorded_is_not_reported_as_refused() {
         node.decide(Ok(refused.clone()));
     }
     let finish = || FinishUpgradeRequest {};
-    let status = operator.finish_upgrade(finish()).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::InvalidField));
+    let answer = operator.finish_upgrade(finish()).await;
+    answer.refused(ErrorReason::InvalidField);
 
     let lost = Status::unknown("the connection was lost");
     cluster.node(1).decide(Err(lost));
-    let status = operator.finish_upgrade(finish()).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::OutcomeUnknown));
+    let answer = operator.finish_upgrade(finish()).await;
+    answer.refused(ErrorReason::OutcomeUnknown);
 }
 
 #[tokio::test]
 async fn a_change_that_no_node_accepts_is_reported_as_not_made() {
-    let cluster = TestCluster::start().await;
-    let mut operator = cluster.operator().await;
+    let (cluster, mut operator) = TestCluster::with_operator().await;
     for node in &cluster.nodes {
         node.decide(Err(Status::failed_precondition("another node leads")));
     }
-    let request = within_two_seconds(FinishUpgradeRequest {});
-    let status = operator.finish_upgrade(request).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::ShardUnavailable));
+    let request = within(Duration::from_secs(2), FinishUpgradeRequest {});
+    let answer = operator.finish_upgrade(request).await;
+    answer.refused(ErrorReason::ShardUnavailable);
 }
 
 #[tokio::test]
 async fn an_operator_holds_and_finishes_an_upgrade() {
-    let cluster = TestCluster::start().await;
-    let mut operator = cluster.operator().await;
+    let (cluster, mut operator) = TestCluster::with_operator().await;
     let known = operator.get_upgrade(GetUpgradeRequest {}).await.unwrap();
     let known = known.into_inner().upgrade.unwrap();
-    assert_eq!((known.cluster_version, known.held), (1, false));
-    assert!(known.nodes.iter().all(|node| node.last == 1));
+    assert_eq!((known.cluster_version, known.held), (8, false));
+    assert!(known.nodes.iter().all(|node| node.last == 8));
     assert_eq!(cluster.node(1).proposals(), []);
 
     let release = HoldUpgradeRequest { held: false };
-    let status = operator.hold_upgrade(release).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::InvalidField));
+    let answer = operator.hold_upgrade(release).await;
+    answer.refused(ErrorReason::InvalidField);
 
     let hold = HoldUpgradeRequest { held: true };
     operator.hold_upgrade(hold).await.unwrap();
@@ -426,17 +397,10 @@ async fn a_file_with_old_rules_does_not_bring_back_those_that_were_dropped() {
             .unwrap()
             .with_version(0)
     };
-    let addresses: Vec<_> = (1..=3).map(|id| cluster.node(id).address.clone()).collect();
-    let mut view = view(&addresses, 1);
-    view.version = 2;
+    let mut view = cluster.view(2);
     view.programs = vec![with_rules(&["b", "d"]).with_version(9)];
-    cluster.node(1).publish(Some(view), Vec::new());
+    cluster.publish(&view).await;
     let mut client = cluster.operator().await;
-    let has_view = async || {
-        let status = client.get_status(GetStatusRequest {}).await.unwrap();
-        status.get_ref().view_version == 2
-    };
-    cluster.until("the new view", has_view).await;
     let request = PutProgramRequest {
         program: Some((&with_rules(&["a", "b", "c", "d"])).into()),
         ..PutProgramRequest::default()

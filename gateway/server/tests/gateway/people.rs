@@ -6,40 +6,29 @@ use quorate_proto::{
     admin::IssueVouchersRequest,
     command::{CommandBody, RecordSale},
     id_scheme::IdScheme,
-    outcome::{Outcome, RecordOutcome},
-    status::{ErrorReason, METADATA_FIELD, metadata_of, reason_of, retry_after_of},
-    v1::{CheckRequest, CitizenId, ListSalesRequest, RecordRequest, VoidRequest},
+    status::{ErrorReason, retry_after_of},
+    v1::CheckRequest,
 };
 use tonic::Status;
 
 use crate::{
     http_client::get,
     support::{
-        REQUEST_ID, TestCluster, check, citizen,
-        node::{Reply, succeed},
-        record,
+        Refused as _, TestCluster, assert_field, check, citizen, list_sales, node::repeat, sale_to,
+        void,
     },
 };
 
-fn by_voucher(number: &str) -> RecordRequest {
-    RecordRequest {
-        citizen: Some(CitizenId {
-            scheme: "VOUCHER".into(),
-            number: number.into(),
-        }),
-        ..record(REQUEST_ID)
-    }
-}
-
-fn is_refused(status: &Status) -> bool {
-    reason_of(status) == Some(ErrorReason::TooManyLookups)
-        && retry_after_of(status).is_some_and(|wait| wait > Duration::ZERO)
+/// Asserts that the device must wait for its next look-up.
+#[track_caller]
+fn assert_limited<T: std::fmt::Debug>(answer: Result<T, Status>) {
+    let status = answer.refused(ErrorReason::TooManyLookups);
+    assert!(retry_after_of(&status) > Some(Duration::ZERO), "{status:?}");
 }
 
 #[tokio::test]
 async fn only_issued_vouchers_reach_the_ledger() {
-    let cluster = TestCluster::start().await;
-    let mut operator = cluster.operator().await;
+    let (cluster, mut operator) = TestCluster::with_operator().await;
     let issue = IssueVouchersRequest { count: 2 };
     let issued = operator.issue_vouchers(issue).await.unwrap().into_inner();
     let [one, other] = &issued.vouchers[..] else {
@@ -47,20 +36,17 @@ async fn only_issued_vouchers_reach_the_ledger() {
     };
     assert_ne!(one, other);
 
-    let mut terminal = cluster.ration().await;
+    let terminal = cluster.ration().await;
+    let sell = |number: &str| terminal.record(sale_to("VOUCHER", number));
     let invented = one.number.replace(&one.number[..5], "ABCDE");
     for number in [&*invented, "ABC123", "900101-1234568"] {
-        let request = terminal.request(by_voucher(number));
-        let status = terminal.client.record(request).await.unwrap_err();
-        assert_eq!(reason_of(&status), Some(ErrorReason::InvalidCitizenId));
-        let field = metadata_of(&status, METADATA_FIELD);
-        assert_eq!(field.as_deref(), Some("citizen.number"));
+        let status = sell(number).await.unwrap_err();
+        assert_field(&status, ErrorReason::InvalidCitizenId, "citizen.number");
         assert!(!status.message().contains(number));
     }
     assert!(cluster.node(1).received().is_empty());
 
-    let request = terminal.request(by_voucher(&one.number));
-    terminal.client.record(request).await.unwrap();
+    sell(&one.number).await.unwrap();
     let received = cluster.node(1).received().remove(0);
     let Some(CommandBody::RecordSale(RecordSale { sale, .. })) = received.command() else {
         panic!("not a sale: {received:?}");
@@ -69,8 +55,8 @@ async fn only_issued_vouchers_reach_the_ledger() {
 
     for count in [0, 10_001] {
         let issue = IssueVouchersRequest { count };
-        let status = operator.issue_vouchers(issue).await.unwrap_err();
-        assert_eq!(reason_of(&status), Some(ErrorReason::InvalidField));
+        let answer = operator.issue_vouchers(issue).await;
+        answer.refused(ErrorReason::InvalidField);
     }
 }
 
@@ -78,40 +64,28 @@ async fn only_issued_vouchers_reach_the_ledger() {
 #[tokio::test]
 async fn a_device_that_looks_up_too_many_people_is_refused_until_later() {
     let cluster = TestCluster::start_limited(1).await;
-    let mut terminal = cluster.ration().await;
-    let request = terminal.request(check());
-    terminal.client.check(request).await.unwrap();
+    let terminal = cluster.ration().await;
+    terminal.check(check()).await.unwrap();
     // The person is served, so this look-up costs nothing.
-    let request = terminal.request(record(REQUEST_ID));
-    terminal.client.record(request).await.unwrap();
+    terminal.sell().await.unwrap();
 
-    let request = terminal.request(check());
-    terminal.client.check(request).await.unwrap();
+    terminal.check(check()).await.unwrap();
     // Searching for valid numbers costs as much.
-    let request = terminal.request(CheckRequest {
+    let invalid = CheckRequest {
         citizen: citizen("900230-1234567"),
         ..check()
-    });
-    let status = terminal.client.check(request).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::InvalidCitizenId));
+    };
+    let answer = terminal.check(invalid).await;
+    answer.refused(ErrorReason::InvalidCitizenId);
 
-    let request = terminal.request(check());
-    let status = terminal.client.check(request).await.unwrap_err();
-    assert!(is_refused(&status), "{status:?}");
-    let request = terminal.request(ListSalesRequest {
-        citizen: check().citizen,
-        program: "mask".into(),
-        for_paper_list: false,
-    });
-    let status = terminal.client.list_sales(request).await.unwrap_err();
-    assert!(is_refused(&status), "{status:?}");
+    assert_limited(terminal.check(check()).await);
+    assert_limited(terminal.list_sales(list_sales(false)).await);
     let metrics = get(cluster.metrics, "/metrics").await;
     let count = "quorate_gateway_lookups_refused_total 2\n";
     assert!(metrics.body.contains(count), "{}", metrics.body);
     assert_eq!(get(cluster.metrics, "/").await.status, 404);
 
-    let request = terminal.request(record(REQUEST_ID));
-    terminal.client.record(request).await.unwrap();
+    terminal.sell().await.unwrap();
 }
 
 /// More sales are under way than the budget has look-ups.
@@ -119,14 +93,8 @@ async fn a_device_that_looks_up_too_many_people_is_refused_until_later() {
 async fn sales_that_overlap_are_no_look_ups() {
     let cluster = TestCluster::start_limited(1).await;
     let terminal = cluster.ration().await;
-    let sales = (10..30).map(|number| {
-        let request = terminal.request(RecordRequest {
-            citizen: citizen(&format!("9001{number}-1234568")),
-            ..record(REQUEST_ID)
-        });
-        let mut client = terminal.client.clone();
-        async move { client.record(request).await }
-    });
+    let sale = |number| sale_to("KR-RRN", &format!("9001{number}-1234568"));
+    let sales = (10..30).map(|number| terminal.record(sale(number)));
     for sold in futures_util::future::join_all(sales).await {
         sold.unwrap();
     }
@@ -136,62 +104,33 @@ async fn sales_that_overlap_are_no_look_ups() {
 #[tokio::test]
 async fn nobody_is_looked_up_by_undoing_sales() {
     let cluster = TestCluster::start_limited(1).await;
-    let mut terminal = cluster.ration().await;
-    let void = || VoidRequest {
-        request_id: "0190f3a2-7c1b-7d4e-8f00-1234567890ac".into(),
-        citizen: check().citizen,
-        program: "mask".into(),
-        sale_request_id: REQUEST_ID.into(),
-        sealed_citizen: None,
-    };
+    let terminal = cluster.ration().await;
     // A sale costs nothing, but undoing it does.
     for _ in 0..2 {
-        let request = terminal.request(record(REQUEST_ID));
-        terminal.client.record(request).await.unwrap();
-        let request = terminal.request(void());
-        terminal.client.void(request).await.unwrap();
+        terminal.sell().await.unwrap();
+        terminal.void(void()).await.unwrap();
     }
-    let request = terminal.request(void());
-    let status = terminal.client.void(request).await.unwrap_err();
-    assert!(is_refused(&status), "{status:?}");
+    assert_limited(terminal.void(void()).await);
 }
 
 #[tokio::test]
 async fn a_sale_that_was_undone_pays_for_no_look_ups() {
     let cluster = TestCluster::start_limited(1).await;
-    cluster.script(1, |received| match succeed(received) {
-        Reply::Outcome(Outcome::Record(record)) => Reply::Outcome(Outcome::Record(RecordOutcome {
-            repeated: true,
-            undone_at_ms: Some(9_000),
-            ..record
-        })),
-        other => other,
-    });
-    let mut terminal = cluster.ration().await;
+    cluster.script(1, |received| repeat(received, Some(9_000)));
+    let terminal = cluster.ration().await;
     for _ in 0..2 {
-        let request = terminal.request(record(REQUEST_ID));
-        terminal.client.record(request).await.unwrap();
+        terminal.sell().await.unwrap();
     }
-    let request = terminal.request(record(REQUEST_ID));
-    let status = terminal.client.record(request).await.unwrap_err();
-    assert!(is_refused(&status), "{status:?}");
+    assert_limited(terminal.sell().await);
 }
 
 #[tokio::test]
 async fn a_repeated_sale_pays_for_no_look_ups() {
     let cluster = TestCluster::start_limited(1).await;
-    cluster.script(1, |received| {
-        let mut reply = succeed(received);
-        if let Reply::Outcome(Outcome::Record(record)) = &mut reply {
-            record.repeated = true;
-        }
-        reply
-    });
-    let mut terminal = cluster.ration().await;
+    cluster.script(1, |received| repeat(received, None));
+    let terminal = cluster.ration().await;
     for is_allowed in [true, true, false] {
-        let request = terminal.request(check());
-        assert_eq!(terminal.client.check(request).await.is_ok(), is_allowed);
-        let request = terminal.request(record(REQUEST_ID));
-        terminal.client.record(request).await.unwrap();
+        assert_eq!(terminal.check(check()).await.is_ok(), is_allowed);
+        terminal.sell().await.unwrap();
     }
 }

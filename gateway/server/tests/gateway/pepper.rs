@@ -4,16 +4,11 @@ use std::time::Duration;
 
 use quorate_gateway::{RotatingKeys, pepper_name};
 use quorate_proto::{
-    admin::{
-        AcceptStockRequest, GetPeppersRequest, GetProgramVersionRequest, GetStatusRequest,
-        IssueEnrollmentCodesRequest, ListSetAsideRequest, RebuildRecordsRequest,
-        ReportIrregularRequest, ReportTillsRequest, RetirePepperRequest, ReviewLargeSaleRequest,
-        WithdrawEnrollmentCodesRequest,
-    },
+    admin::{GetPeppersRequest, GetStatusRequest, RetirePepperRequest, ReviewLargeSaleRequest},
     backup::StoredRow,
     cluster::{ClusterView, SettingChange, SystemOutcome},
     command::CommandBody,
-    ids::{ClusterVersion, PepperEpoch},
+    ids::PepperEpoch,
     internal::refusal::Kind,
     outcome::{CommandError, CommandErrorKind},
     pepper::{Peppers, PreviousPepper},
@@ -28,9 +23,10 @@ use tonic_health::pb::{
 use crate::{
     rotation::keys_of,
     support::{
-        CITIZEN, PEPPER, REQUEST_ID, TestCluster, challenge, citizen, device_key, keys,
-        node::{Received, Reply, command_error, in_turn, last_page, refuse, succeed},
-        open_session, record, view,
+        CITIZEN, PEPPER, REQUEST_ID, Refused as _, TestCluster, challenge, citizen, device_key,
+        keys,
+        node::{Reply, command_error, in_turn, last_page, refuse, succeed},
+        open_session, record,
     },
 };
 
@@ -38,11 +34,7 @@ const OTHER: [u8; 32] = [9; 32];
 
 /// Publishes the usual view with a change.
 fn publish(cluster: &TestCluster, version: u64, change: impl FnOnce(&mut ClusterView)) {
-    let addresses: Vec<_> = cluster.nodes.iter().map(|it| it.address.clone()).collect();
-    let mut view = ClusterView {
-        version,
-        ..view(&addresses, 1)
-    };
+    let mut view = cluster.view(version);
     change(&mut view);
     cluster.node(1).publish(Some(view), vec![]);
 }
@@ -56,10 +48,6 @@ fn with_peppers(peppers: &[[u8; 32]]) -> RotatingKeys {
 
 /// Begins the epoch of [`OTHER`], and waits until the gateway knows.
 async fn replace(cluster: &TestCluster) {
-    replace_at(cluster, ClusterVersion::FIFTH).await;
-}
-
-async fn replace_at(cluster: &TestCluster, version: ClusterVersion) {
     let peppers = Peppers {
         epoch: PepperEpoch(2),
         current: pepper_name(&OTHER),
@@ -68,9 +56,7 @@ async fn replace_at(cluster: &TestCluster, version: ClusterVersion) {
             replaced_at_ms: 1,
         }),
     };
-    publish(cluster, 2, |view| {
-        (view.peppers, view.cluster_version) = (Some(peppers), version);
-    });
+    publish(cluster, 2, |view| view.peppers = Some(peppers));
     let mut operator = cluster.operator().await;
     while let Ok(known) = operator.get_peppers(GetPeppersRequest {}).await
         && known.get_ref().peppers.as_ref().unwrap().epoch == 1
@@ -79,21 +65,12 @@ async fn replace_at(cluster: &TestCluster, version: ClusterVersion) {
 
 async fn start_with_both() -> TestCluster {
     let keys = with_peppers(&[PEPPER, OTHER]).into();
-    let cluster = TestCluster::start_with(1, |it| it.terminals.as_mut().unwrap().keys = keys).await;
-    cluster.elect(1, 1);
-    cluster
-}
-
-async fn until(cluster: &TestCluster, condition: impl Fn() -> bool) {
-    while !condition() {
-        cluster.env.sleep(Duration::from_millis(5)).await;
-    }
+    TestCluster::start_configured(|it| it.terminals.as_mut().unwrap().keys = keys).await
 }
 
 #[tokio::test]
 async fn a_gateway_with_another_pepper_serves_nobody() {
-    let mut cluster = TestCluster::start().await;
-    let terminal = cluster.ration().await;
+    let (mut cluster, terminal) = TestCluster::with_terminal().await;
     cluster
         .change_gateway_with(|config| {
             config.terminals.as_mut().unwrap().keys = with_peppers(&[OTHER]).into()
@@ -101,11 +78,8 @@ async fn a_gateway_with_another_pepper_serves_nobody() {
         .await;
     let mut ration = RationClient::new(cluster.channel().await);
     let sale = ration.record(terminal.request(record(REQUEST_ID))).await;
-    let status = cluster
-        .operator()
-        .await
-        .get_status(GetStatusRequest {})
-        .await;
+    let mut operator = cluster.operator().await;
+    let status = operator.get_status(GetStatusRequest {}).await;
     for refusal in [sale.unwrap_err(), status.unwrap_err()] {
         assert_eq!(reason_of(&refusal), Some(ErrorReason::ShardUnavailable));
         let why = format!("lacks the cluster's pepper {}", pepper_name(&PEPPER));
@@ -126,23 +100,22 @@ async fn nothing_is_sold_before_a_new_cluster_has_named_its_pepper() {
         .await;
     let name = pepper_name(&PEPPER);
     let proposal = SettingChange::NamePepper { name };
-    until(&cluster, || cluster.node(1).proposals().contains(&proposal)).await;
+    let is_proposed = async || cluster.node(1).proposals().contains(&proposal);
+    cluster.until("the name of the pepper", is_proposed).await;
 
-    let mut terminal = cluster.ration().await;
-    let sale = terminal.request_within(Duration::from_millis(200), record(REQUEST_ID));
-    terminal.client.record(sale).await.unwrap_err();
+    let terminal = cluster.ration().await;
+    let sold = terminal.sell_within(Duration::from_millis(200)).await;
+    sold.unwrap_err();
     assert_eq!(cluster.node(1).commands(), []);
     publish(&cluster, 3, |_| {});
-    let sale = terminal.request(record(REQUEST_ID));
-    terminal.client.record(sale).await.unwrap();
+    terminal.sell().await.unwrap();
 }
 
 #[tokio::test]
 async fn a_gateway_serves_again_when_it_gets_the_new_pepper_and_keeps_the_previous_one() {
     let mut files = None;
-    let cluster = TestCluster::start_with(1, |config| files = Some(keys_of(config))).await;
-    cluster.elect(1, 1);
-    let (files, mut terminal) = (files.unwrap(), cluster.ration().await);
+    let cluster = TestCluster::start_configured(|config| files = Some(keys_of(config))).await;
+    let (files, terminal) = (files.unwrap(), cluster.ration().await);
     replace(&cluster).await;
     for (peppers, serves) in [
         (&[OTHER][..], false),
@@ -150,23 +123,19 @@ async fn a_gateway_serves_again_when_it_gets_the_new_pepper_and_keeps_the_previo
         (&[OTHER], true),
     ] {
         files.change(Ok(with_peppers(peppers))).await;
-        let sale = terminal.request(record(REQUEST_ID));
-        assert_eq!(terminal.client.record(sale).await.is_ok(), serves);
+        assert_eq!(terminal.sell().await.is_ok(), serves);
     }
 }
 
 #[tokio::test]
 async fn a_sale_that_may_be_recorded_under_the_previous_pepper_is_reported_as_unknown() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.ration().await;
+    let (cluster, terminal) = TestCluster::with_terminal().await;
     let replies = [
         refuse(Kind::OutcomeUnknown),
         command_error(CommandErrorKind::WrongPepper),
     ];
     cluster.script(1, in_turn(replies, |_| refuse(Kind::DeadlinePassed)));
-    let sale = terminal.request(record(REQUEST_ID));
-    let status = terminal.client.record(sale).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::OutcomeUnknown));
+    terminal.sell().await.refused(ErrorReason::OutcomeUnknown);
 }
 
 #[tokio::test]
@@ -174,11 +143,8 @@ async fn terminals_get_the_previous_key_for_paper_lists_too() {
     let cluster = start_with_both().await;
     let mut sessions = SessionsClient::new(cluster.channel().await);
     let login = open_session(challenge(&mut sessions).await, &device_key());
-    let before = sessions
-        .open_session(login.clone())
-        .await
-        .unwrap()
-        .into_inner();
+    let before = sessions.open_session(login.clone()).await;
+    let before = before.unwrap().into_inner();
     replace(&cluster).await;
     let after = sessions.open_session(login).await.unwrap().into_inner();
     assert_ne!(after.paper_list_key, before.paper_list_key);
@@ -201,79 +167,56 @@ fn review() -> ReviewLargeSaleRequest {
 }
 
 #[tokio::test]
-async fn a_review_takes_the_original_slip_out_of_the_report() {
+async fn a_review_brings_the_original_slip_and_takes_it_out_of_the_report() {
     let cluster = start_with_both().await;
     replace(&cluster).await;
-    cluster
-        .operator()
-        .await
-        .review_large_sale(review())
-        .await
-        .unwrap();
-    let commands = cluster.node(1).commands();
-    let [
-        CommandBody::ReviewLargeSale(copy),
-        CommandBody::UnlistSlip(original),
-    ] = &commands[..]
-    else {
-        panic!("{commands:?}");
-    };
-    let keys = [original.citizen, copy.citizen];
-    assert_eq!(keys.map(|key| key.epoch().get()), [1, 2]);
-    assert_ne!(keys[0].get(), keys[1].get());
-    let received = cluster.node(1).received();
-    let mut queries = received.iter().filter_map(Received::query);
-    assert!(!queries.any(|it| matches!(it, Query::KeptSlip { .. })));
-}
-
-#[tokio::test]
-async fn from_the_sixth_version_on_a_review_brings_the_original_slip() {
-    let cluster = start_with_both().await;
-    replace_at(&cluster, ClusterVersion::SIXTH).await;
     let row = StoredRow {
         key: vec![4],
         value: vec![2],
     };
     let page = last_page(vec![row.clone()]);
-    cluster
-        .node(1)
-        .set_script(move |received| match received.query() {
-            Some(Query::KeptSlip { record, .. }) if record.citizen.epoch().get() == 1 => {
-                Reply::Answer(Answer::FrozenRecord(page.clone()))
-            }
-            _ => succeed(received),
-        });
+    cluster.script(1, move |received| match received.query() {
+        Some(Query::KeptSlip { record, .. }) if record.citizen.epoch().get() == 1 => {
+            Reply::Answer(Answer::FrozenRecord(page.clone()))
+        }
+        _ => succeed(received),
+    });
     let mut operator = cluster.operator().await;
     operator.review_large_sale(review()).await.unwrap();
     let commands = cluster.node(1).commands();
-    let CommandBody::ReviewLargeSale(review) = &commands[0] else {
+    let [
+        CommandBody::ReviewLargeSale(review),
+        CommandBody::UnlistSlip(original),
+    ] = &commands[..]
+    else {
         panic!("{commands:?}");
     };
     assert_eq!(review.original, Some(row));
+    let keys = [original.citizen, review.citizen];
+    assert_eq!(keys.map(|key| key.epoch().get()), [1, 2]);
+    assert_ne!(keys[0].get(), keys[1].get());
 }
 
 #[tokio::test]
 async fn a_record_that_is_set_aside_under_the_previous_pepper_is_not_asked_for_again() {
     let cluster = start_with_both().await;
-    let mut terminal = cluster.ration().await;
-    replace_at(&cluster, ClusterVersion::SIXTH).await;
+    let terminal = cluster.ration().await;
+    replace(&cluster).await;
     let set_aside = Answer::Error(CommandError::new(CommandErrorKind::SetAside, "scripted"));
     let replies = [
         command_error(CommandErrorKind::NotCopied),
         Reply::Answer(set_aside),
     ];
-    cluster.node(1).set_script(in_turn(replies, succeed));
-    let sale = terminal.request(record(REQUEST_ID));
-    let refusal = terminal.client.record(sale).await.unwrap_err();
-    assert_eq!(reason_of(&refusal), Some(ErrorReason::RecordSetAside));
-    // With another code, the client of 0.3.0 would take the outcome for unknown, and sell on paper.
+    cluster.script(1, in_turn(replies, succeed));
+    let refusal = terminal.sell().await.refused(ErrorReason::RecordSetAside);
+    // With another code, a client that does not know the reason would take the outcome for unknown, and sell on paper.
     assert_eq!(refusal.code(), tonic::Code::PermissionDenied);
 }
 
 #[tokio::test]
 async fn sales_of_plain_programs_can_be_abandoned() {
     let cluster = start_with_both().await;
-    replace_at(&cluster, ClusterVersion::SIXTH).await;
+    replace(&cluster).await;
     let request = RetirePepperRequest {
         abandon_sales: true,
         ..RetirePepperRequest::default()
@@ -291,53 +234,4 @@ async fn sales_of_plain_programs_can_be_abandoned() {
         proposed_at_ms: 0,
     };
     assert_eq!(cluster.node(1).proposals(), [expected]);
-}
-
-#[tokio::test]
-async fn the_calls_of_the_sixth_version_reach_no_earlier_node() {
-    let cluster = start_with_both().await;
-    replace(&cluster).await;
-    let mut operator = cluster.operator().await;
-    let all = RebuildRecordsRequest {
-        all: true,
-        ..RebuildRecordsRequest::default()
-    };
-    let earlier = GetProgramVersionRequest {
-        program: "mask".to_owned(),
-        version: 0,
-    };
-    for refusal in [
-        operator.rebuild_records(all).await.unwrap_err(),
-        operator.get_program_version(earlier).await.unwrap_err(),
-        operator
-            .list_set_aside(ListSetAsideRequest {})
-            .await
-            .unwrap_err(),
-        operator
-            .accept_stock(AcceptStockRequest::default())
-            .await
-            .unwrap_err(),
-        operator
-            .report_irregular(ReportIrregularRequest::default())
-            .await
-            .unwrap_err(),
-        operator
-            .report_tills(ReportTillsRequest {})
-            .await
-            .unwrap_err(),
-        operator
-            .issue_enrollment_codes(IssueEnrollmentCodesRequest::default())
-            .await
-            .unwrap_err(),
-        operator
-            .withdraw_enrollment_codes(WithdrawEnrollmentCodesRequest::default())
-            .await
-            .unwrap_err(),
-    ] {
-        let why = "needs cluster version 6, and the cluster is at 5";
-        assert!(refusal.message().contains(why), "{refusal}");
-    }
-    let received = cluster.node(1).received();
-    assert!(received.iter().all(|it| it.query().is_none()));
-    assert_eq!(cluster.node(1).commands(), []);
 }

@@ -4,7 +4,6 @@ use std::net::SocketAddr;
 
 use quorate_gateway::GatewayConfig;
 use quorate_link::{TlsClient, proxies::AddressRange};
-use quorate_proto::v1::ration_client::RationClient;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional},
     net::{TcpListener, TcpStream},
@@ -12,7 +11,7 @@ use tokio::{
 
 use crate::{
     http_client::{get, request},
-    support::{REQUEST_ID, Terminal, TestCluster, record},
+    support::TestCluster,
 };
 
 const GREEDY: &str = "192.0.2.1";
@@ -32,9 +31,7 @@ async fn start(change: impl FnOnce(&mut GatewayConfig)) -> TestCluster {
         config.public.as_mut().unwrap().connections_max = CONNECTIONS;
         change(config);
     };
-    let cluster = TestCluster::start_with(1, small).await;
-    cluster.elect(1, 1);
-    cluster
+    TestCluster::start_configured(small).await
 }
 
 /// The address of a proxy that names `client` in the PROXY header of every connection to `server`.
@@ -128,10 +125,8 @@ async fn a_terminal_sells_through_a_load_balancer_that_another_one_fills() {
     cluster.gateway = neighbour;
     let token = cluster.token().await;
     cluster.gateway = modest;
-    let client = RationClient::new(cluster.channel().await);
-    let mut terminal = Terminal { token, client };
-    let sale = terminal.request(record(REQUEST_ID));
-    terminal.client.record(sale).await.unwrap();
+    let terminal = cluster.resume(&token).await;
+    terminal.sell().await.unwrap();
 }
 
 #[tokio::test]

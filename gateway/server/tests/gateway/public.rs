@@ -1,13 +1,9 @@
 //! The public API over real sockets, with the site feeds of scripted nodes.
 
-use std::time::Duration;
-
-use quorate_gateway::GatewayConfig;
-use quorate_link::{Env, Role, TlsMaterial, certs::CertificateAuthority};
+use quorate_link::{Env, Role, certs::CertificateAuthority};
 use quorate_proto::{
     admin,
     command::CommandBody,
-    encoding::encode,
     ids::{ProductId, SiteCode},
     internal::SiteFrame,
     program::Program,
@@ -15,15 +11,14 @@ use quorate_proto::{
     stock::StockRecord,
     v1,
 };
-
 use tokio::sync::oneshot;
 
 use crate::{
     http_client::{Events, get, request},
     support::{
-        CLUSTER_ID, REQUEST_ID, SITE, TestCluster, gateway_config, listening_with,
-        node::{product, site},
-        program, public_material, record, view,
+        CLUSTER_ID, Gateway, SITE, TestCluster, gateway_config, listening_with,
+        node::{product, site, site_frame, site_state},
+        program, public_material,
     },
 };
 
@@ -42,59 +37,46 @@ fn site_with(code: &str, on_hand: u64) -> SiteState {
             coordinates: Coordinates::new(37.5312488, 126.9990657),
             ..site()
         },
-        suspended: false,
-        revoked_keys: Vec::new(),
-        notice: String::new(),
-        updated_at_ms: 0,
         products: vec![(product(), stock)],
-        closed: false,
+        ..site_state()
     }
 }
 
 /// A change of shard 1.
 fn change(term: u64, site: &SiteState) -> SiteFrame {
-    SiteFrame {
-        shard: 1,
-        term,
-        sites: vec![encode(site).into()],
-        ..SiteFrame::default()
-    }
+    site_frame(term, false, std::slice::from_ref(site))
 }
 
 /// All sites of shard 1.
 fn snapshot(term: u64, sites: &[SiteState]) -> Vec<SiteFrame> {
-    vec![SiteFrame {
-        shard: 1,
-        term,
-        snapshot_start: true,
-        snapshot_end: true,
-        sites: sites.iter().map(|site| encode(site).into()).collect(),
-        ..SiteFrame::default()
-    }]
+    vec![site_frame(term, true, sites)]
+}
+
+/// A cluster whose only site has plenty of masks.
+async fn with_full_site() -> TestCluster {
+    let cluster = TestCluster::start().await;
+    let sites = snapshot(1, &[site_with(SITE, 250)]);
+    cluster.node(1).set_site_snapshot(sites);
+    cluster
 }
 
 const BY_PLACE: &str = "/corona19-masks/v1/storesByGeo/json?lat=37.5312&lng=126.9990&m=500";
 
 /// Requests the path until the answer contains this text.
 async fn get_until(cluster: &TestCluster, path: &str, text: &str) -> String {
-    let poll = async {
-        loop {
-            let answer = get(cluster.public, path).await;
-            if answer.body.contains(text) {
-                return answer.body;
-            }
-            cluster.env.sleep(Duration::from_millis(20)).await;
-        }
+    let mut body = String::new();
+    let has_text = async || {
+        body = get(cluster.public, path).await.body;
+        body.contains(text)
     };
-    let found = cluster.env.timeout(Duration::from_secs(20), poll).await;
-    found.unwrap_or_else(|_| panic!("{path} does not return {text}"))
+    cluster.until(&format!("{text} in {path}"), has_text).await;
+    body
 }
 
 #[tokio::test]
 async fn stock_reported_by_the_leader_is_served() {
-    let cluster = TestCluster::start().await;
+    let cluster = with_full_site().await;
     let leader = cluster.node(1);
-    leader.set_site_snapshot(snapshot(1, &[site_with(SITE, 250)]));
     let body = get_until(&cluster, BY_PLACE, "plenty").await;
     assert!(
         body.starts_with(r#"{"count":1,"stores":[{"addr":"서울특별시 용산구"#),
@@ -108,43 +90,23 @@ async fn stock_reported_by_the_leader_is_served() {
 
 #[tokio::test]
 async fn a_public_gateway_reads_the_sites_and_sends_no_commands() {
-    let cluster = TestCluster::start().await;
-    cluster
-        .node(1)
-        .set_site_snapshot(snapshot(1, &[site_with(SITE, 250)]));
+    let cluster = with_full_site().await;
     get_until(&cluster, BY_PLACE, "plenty").await;
     for node in &cluster.nodes {
         node.connected().await;
     }
     let streams: Vec<_> = cluster.nodes.iter().map(|it| it.streams()).collect();
 
-    let addresses = cluster.nodes.iter().map(|node| node.address.clone());
-    let mut config = gateway_config(&cluster.authority, addresses.collect());
+    let mut config = gateway_config(&cluster.authority, cluster.addresses());
     config.terminals = None;
     config.tls = public_material(&cluster.authority).into();
-    let (ready, listening) = oneshot::channel();
-    let (stop, stopping) = oneshot::channel::<()>();
-    let run = quorate_gateway::run(
-        config,
-        cluster.env.clone(),
-        ready,
-        Box::pin(async {
-            let _ = stopping.await;
-        }),
-    );
-    let visit = async {
-        let public = listening.await.unwrap().public.unwrap();
-        let poll = async {
-            while !get(public, BY_PLACE).await.body.contains("plenty") {
-                cluster.env.sleep(Duration::from_millis(20)).await;
-            }
-        };
-        let served = cluster.env.timeout(Duration::from_secs(20), poll).await;
-        served.expect("the public gateway has the site");
-        drop(stop);
-    };
-    let ((), ended) = tokio::join!(visit, run);
-    ended.unwrap();
+    let (listening, gateway) = Gateway::start(config, &cluster.env).await;
+    let public = listening.public.unwrap();
+    let has_site = async || get(public, BY_PLACE).await.body.contains("plenty");
+    cluster
+        .until("the site at the public gateway", has_site)
+        .await;
+    gateway.stop().await.unwrap();
     let streams_after: Vec<_> = cluster.nodes.iter().map(|it| it.streams()).collect();
     assert_eq!(streams_after, streams);
     cluster.stop().await.unwrap();
@@ -153,41 +115,21 @@ async fn a_public_gateway_reads_the_sites_and_sends_no_commands() {
 #[tokio::test]
 async fn a_gateway_refuses_a_certificate_of_another_role() {
     let authority = CertificateAuthority::new(CLUSTER_ID).unwrap();
-    let config = |is_public: bool, tls: TlsMaterial| {
+    let terminals = gateway_config(&authority, Vec::new()).tls.first;
+    let public = public_material(&authority);
+    let operator = authority.material(&authority.issue(&Role::operator("kim"), &[]).unwrap());
+    for (is_public, tls, needed, found) in [
+        (true, terminals, "public/one", "gateway/one"),
+        (false, public, "gateway/one", "public/web"),
+        (false, operator, "gateway/one", "operator/kim"),
+    ] {
         let mut config = gateway_config(&authority, vec!["127.0.0.1:1".to_owned()]);
+        config.tls = tls.into();
         if is_public {
             config.terminals = None;
         }
-        GatewayConfig {
-            tls: tls.into(),
-            ..config
-        }
-    };
-    let terminals = || gateway_config(&authority, Vec::new()).tls.first;
-    let operator = authority.issue(&Role::operator("kim"), &[]).unwrap();
-    let cases = [
-        (true, terminals(), "public/one", "gateway/one"),
-        (
-            false,
-            public_material(&authority),
-            "gateway/one",
-            "public/web",
-        ),
-        (
-            false,
-            authority.material(&operator),
-            "gateway/one",
-            "operator/kim",
-        ),
-    ];
-    for (is_public, tls, needed, found) in cases {
         let (ready, _) = oneshot::channel();
-        let run = quorate_gateway::run(
-            config(is_public, tls),
-            Env::system(),
-            ready,
-            Box::pin(async {}),
-        );
+        let run = quorate_gateway::run(config, Env::system(), ready, Box::pin(async {}));
         let error = run.await.expect_err("the role does not fit").to_string();
         for identity in [needed, found] {
             let uri = format!("quorate://{CLUSTER_ID}/{identity}");
@@ -217,9 +159,8 @@ async fn a_new_leader_replaces_the_sites_of_the_old_one() {
 
 #[tokio::test]
 async fn an_interrupted_feed_is_opened_again() {
-    let cluster = TestCluster::start().await;
+    let cluster = with_full_site().await;
     let leader = cluster.node(1);
-    leader.set_site_snapshot(snapshot(1, &[site_with(SITE, 250)]));
     get_until(&cluster, BY_PLACE, "plenty").await;
     leader.end_site_feeds();
     leader.set_site_snapshot(snapshot(1, &[site_with(SITE, 5)]));
@@ -236,9 +177,8 @@ async fn sales_of_a_suspended_site_are_marked() {
     };
     cluster.node(1).set_site_snapshot(snapshot(1, &[suspended]));
     get_until(&cluster, &format!("/v1/sites/{SITE}"), "\"suspended\":true").await;
-    let mut terminal = cluster.ration().await;
-    let request = terminal.request(record(REQUEST_ID));
-    terminal.client.record(request).await.unwrap();
+    let terminal = cluster.ration().await;
+    terminal.sell().await.unwrap();
     let commands = cluster.node(1).commands();
     let [CommandBody::RecordSale(sale)] = &commands[..] else {
         panic!("not one sale: {commands:?}");
@@ -249,9 +189,8 @@ async fn sales_of_a_suspended_site_are_marked() {
 
 #[tokio::test]
 async fn changes_are_streamed_and_a_stream_can_be_resumed() {
-    let cluster = TestCluster::start().await;
+    let cluster = with_full_site().await;
     let leader = cluster.node(1);
-    leader.set_site_snapshot(snapshot(1, &[site_with(SITE, 250)]));
     let body = get_until(&cluster, "/v1/sites", "\"total\":1").await;
     let (_, rest) = body.split_once("\"version\":\"").unwrap();
     let version = rest.split('"').next().unwrap();
@@ -328,9 +267,7 @@ async fn a_changed_program_changes_numbers_levels_and_the_page_without_a_restart
             }],
             ..program()
         };
-        let addresses: Vec<String> = cluster.nodes.iter().map(|it| it.address.clone()).collect();
-        let mut view = view(&addresses, 1);
-        view.version = version;
+        let mut view = cluster.view(version);
         view.programs
             .push(Program::try_from(fuel).unwrap().with_version(version));
         leader.publish(Some(view), Vec::new());
@@ -338,30 +275,16 @@ async fn a_changed_program_changes_numbers_levels_and_the_page_without_a_restart
     publish(2, 10);
     let exact = r#""level":"some","available":10,"held":0,"decimal_available":"10","decimal_held":"0","unit":"L""#;
     get_until(&cluster, "/v1/sites?product=petrol", exact).await;
-    get_until(
-        &cluster,
-        "/v1/today?product=petrol",
-        r#""limit":7,"birth_year_limits":[],"period":{"days":7}"#,
-    )
-    .await;
+    let limit = r#""limit":7,"birth_year_limits":[],"period":{"days":7}"#;
+    get_until(&cluster, "/v1/today?product=petrol", limit).await;
 
     let mut events = Events::open(cluster.public, "/v1/deltas", None).await;
     events.next_of("status").await;
     publish(3, 20);
-    while !events
-        .next_of("site")
-        .await
-        .data
-        .contains(r#""level":"few","available":1,"#)
-    {}
-
-    let page = request(
-        cluster.public,
-        "GET",
-        "/?product=petrol",
-        "Accept-Language: es-PE\r\n",
-    )
-    .await;
+    let few = r#""level":"few","available":1,"#;
+    while !events.next_of("site").await.data.contains(few) {}
+    let spanish = "Accept-Language: es-PE\r\n";
+    let page = request(cluster.public, "GET", "/?product=petrol", spanish).await;
     assert!(
         page.body.contains("<strong>7,5 L</strong> en 7 días"),
         "{}",
@@ -417,9 +340,7 @@ async fn each_path_answers_or_reports_an_error() {
 
 #[tokio::test]
 async fn an_address_with_raw_spaces_or_in_euc_kr_is_found() {
-    let cluster = TestCluster::start().await;
-    let sites = snapshot(1, &[site_with(SITE, 250)]);
-    cluster.node(1).set_site_snapshot(sites);
+    let cluster = with_full_site().await;
     for address in ["서울특별시 용산구", "%BF%EB%BB%EA%B1%B8"] {
         let path = format!("/corona19-masks/v1/storesByAddr/json?address={address}");
         get_until(&cluster, &path, "\"count\":1").await;

@@ -6,17 +6,16 @@ use prost::Message as _;
 use quorate_gateway::TillsConfig;
 use quorate_proto::{
     admin::GetStatusRequest,
+    ids::ClusterVersion,
     internal::refusal::Kind,
     reach::{HAS_MAJORITY_HEADER, NEEDS_MAJORITY_HEADER, NODES_REACHED_HEADER},
-    status::{ErrorReason, METADATA_GATEWAY_NOT_READY, metadata_of, reason_of},
-    v1::ration_client::RationClient,
+    status::{ErrorReason, METADATA_GATEWAY_NOT_READY, metadata_of},
 };
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _, copy_bidirectional},
     net::{TcpListener, TcpStream},
     sync::mpsc,
 };
-use tonic::Request;
 use tonic_health::pb::{
     HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient,
 };
@@ -24,9 +23,9 @@ use tonic_health::pb::{
 use crate::{
     http_client::{get, request},
     support::{
-        REQUEST_ID, TestCluster, keys,
+        REQUEST_ID, Refused as _, TestCluster, keys,
         node::{Reply, in_turn, refuse},
-        record,
+        record, with_header,
     },
 };
 
@@ -48,21 +47,16 @@ pub(crate) async fn await_ready(cluster: &TestCluster) {
 /// Waits until the probes fail for this reason, and checks that a sale is refused with it.
 pub(crate) async fn await_not_ready(cluster: &TestCluster, token: &str, why: &str) {
     await_probes(cluster, 503, ServingStatus::NotServing, why).await;
-    let mut terminal = crate::support::Terminal {
-        token: token.to_owned(),
-        client: RationClient::new(cluster.channel().await),
-    };
-    let sale = terminal.request_within(Duration::from_secs(2), record(REQUEST_ID));
-    let refusal = terminal.client.record(sale).await.unwrap_err();
-    assert_eq!(reason_of(&refusal), Some(ErrorReason::ShardUnavailable));
+    let terminal = cluster.resume(token).await;
+    let sold = terminal.sell_within(Duration::from_secs(2)).await;
+    let refusal = sold.refused(ErrorReason::ShardUnavailable);
     assert!(refusal.message().contains(why), "{refusal}");
     assert!(metadata_of(&refusal, METADATA_GATEWAY_NOT_READY).is_some());
 }
 
 #[tokio::test]
 async fn a_gateway_is_not_ready_while_it_reaches_no_node() {
-    let cluster = TestCluster::start().await;
-    let token = cluster.token().await;
+    let (cluster, token) = TestCluster::with_token().await;
     await_ready(&cluster).await;
     cluster.nodes.iter().for_each(|node| node.set_down(true));
     await_not_ready(&cluster, &token, "reaches no node").await;
@@ -77,7 +71,8 @@ async fn a_gateway_is_not_ready_while_it_reaches_no_node() {
 async fn a_gateway_whose_large_frames_are_lost_is_not_ready_until_they_pass_again() {
     let cluster = TestCluster::start().await;
     await_ready(&cluster).await;
-    cluster.nodes.iter().for_each(|it| it.limit_commands(1400));
+    let limit = |bytes| (1..=3).for_each(|node| cluster.node(node).limit_commands(bytes));
+    limit(1400);
     await_probes(&cluster, 503, ServingStatus::NotServing, "reaches no node").await;
     let stalls = cluster.node(1).stalls();
     let has_reconnected = async || {
@@ -85,83 +80,51 @@ async fn a_gateway_whose_large_frames_are_lost_is_not_ready_until_they_pass_agai
         cluster.node(1).stalls() >= stalls + 2
     };
     cluster.until("new connections", has_reconnected).await;
-    cluster
-        .nodes
-        .iter()
-        .for_each(|it| it.limit_commands(usize::MAX));
+    limit(usize::MAX);
     await_ready(&cluster).await;
 }
 
 #[tokio::test]
 async fn a_gateway_stays_ready_while_its_shards_are_slow_or_busy() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.ration().await;
+    let (cluster, terminal) = TestCluster::with_terminal().await;
     let replies = in_turn([Reply::Silence], |_| refuse(Kind::Busy));
     cluster.script(1, replies);
     await_ready(&cluster).await;
     for _ in 0..2 {
         // Longer than a node may be silent.
-        let sale = terminal.request_within(Duration::from_secs(7), record(REQUEST_ID));
-        terminal.client.record(sale).await.unwrap_err();
+        let sold = terminal.sell_within(Duration::from_secs(7)).await;
+        sold.unwrap_err();
         assert_eq!(get(cluster.metrics, "/ready").await.status, 200);
     }
 }
 
 #[tokio::test]
 async fn a_gateway_with_a_minority_is_not_ready_and_rejects_only_operators_who_ask_for_more() {
-    let cluster = TestCluster::start().await;
-    let token = cluster.token().await;
-    let operator = cluster.operator().await;
-    let status = async || {
-        operator
-            .clone()
-            .get_status(needing_majority(GetStatusRequest {}))
-            .await
+    let (cluster, token) = TestCluster::with_token().await;
+    let mut operator = cluster.operator().await;
+    let needing_majority = || with_header(GetStatusRequest {}, NEEDS_MAJORITY_HEADER, "true");
+    let await_reach = async |expected: [&str; 2]| {
+        let is_reported = async || {
+            let mut health = HealthClient::new(cluster.channel().await);
+            let probe = with_header(HealthCheckRequest::default(), NEEDS_MAJORITY_HEADER, "true");
+            let answer = health.check(probe).await.unwrap();
+            let header = |name: &str| answer.metadata().get(name).unwrap().to_str().unwrap();
+            [HAS_MAJORITY_HEADER, NODES_REACHED_HEADER].map(header) == expected
+        };
+        cluster.until(&format!("{expected:?}"), is_reported).await;
     };
-    let reach = async || {
-        let mut health = HealthClient::new(cluster.channel().await);
-        let answer = health
-            .check(needing_majority(HealthCheckRequest::default()))
-            .await
-            .unwrap();
-        [HAS_MAJORITY_HEADER, NODES_REACHED_HEADER].map(|name| {
-            answer
-                .metadata()
-                .get(name)
-                .unwrap()
-                .to_str()
-                .unwrap()
-                .to_owned()
-        })
-    };
-    cluster
-        .until("all nodes", async || reach().await == ["true", "3"])
-        .await;
-    status().await.unwrap();
+    await_reach(["true", "3"]).await;
+    operator.get_status(needing_majority()).await.unwrap();
 
     cluster.nodes[1..].iter().for_each(|it| it.set_down(true));
-    cluster
-        .until("one node", async || reach().await == ["false", "1"])
-        .await;
+    await_reach(["false", "1"]).await;
     await_not_ready(&cluster, &token, "too few nodes").await;
-    let rejection = status().await.unwrap_err();
+    let rejection = operator.get_status(needing_majority()).await.unwrap_err();
     assert_eq!(
         rejection.metadata().get(HAS_MAJORITY_HEADER).unwrap(),
         "false"
     );
-    operator
-        .clone()
-        .get_status(GetStatusRequest {})
-        .await
-        .unwrap();
-}
-
-fn needing_majority<T>(message: T) -> Request<T> {
-    let mut request = Request::new(message);
-    request
-        .metadata_mut()
-        .insert(NEEDS_MAJORITY_HEADER, "true".parse().unwrap());
-    request
+    operator.get_status(GetStatusRequest {}).await.unwrap();
 }
 
 #[tokio::test]
@@ -199,8 +162,8 @@ async fn a_gateway_closes_a_tills_connection_after_a_failed_sale_and_while_it_is
         listen: ([127, 0, 0, 1], 0).into(),
     };
     let cluster =
-        TestCluster::start_with(1, |it| it.terminals.as_mut().unwrap().tills = Some(tills)).await;
-    cluster.elect(1, 1);
+        TestCluster::start_configured(|it| it.terminals.as_mut().unwrap().tills = Some(tills))
+            .await;
     await_ready(&cluster).await;
     let closes_after = async |request: &[u8]| {
         let mut socket = TcpStream::connect(cluster.tills.unwrap()).await.unwrap();
@@ -233,26 +196,35 @@ async fn a_gateway_closes_a_tills_connection_after_a_failed_sale_and_while_it_is
             cluster.env.sleep(Duration::from_millis(500)).await;
         }
     };
-    cluster
-        .env
-        .timeout(Duration::from_secs(90), dismissal)
-        .await
-        .unwrap();
+    let dismissed = cluster.env.timeout(Duration::from_secs(90), dismissal);
+    dismissed.await.unwrap();
 }
 
 #[tokio::test]
 async fn a_gateway_without_a_view_is_not_ready() {
-    let mut cluster = TestCluster::start().await;
-    let token = cluster.token().await;
+    let (mut cluster, token) = TestCluster::with_token().await;
     cluster.nodes.iter().for_each(|node| node.set_down(true));
     cluster.change_gateway().await;
     await_not_ready(&cluster, &token, "has not found the cluster").await;
 }
 
 #[tokio::test]
+async fn a_gateway_says_that_its_cluster_is_too_old_and_sells_nothing() {
+    let (mut cluster, token) = TestCluster::with_token().await;
+    let mut view = cluster.view(2);
+    view.cluster_version = ClusterVersion::SEVENTH;
+    for node in &cluster.nodes {
+        node.publish(Some(view.clone()), vec![]);
+    }
+    cluster.change_gateway().await;
+
+    await_not_ready(&cluster, &token, "the cluster is at version 7").await;
+    assert_eq!(cluster.node(1).commands(), []);
+}
+
+#[tokio::test]
 async fn a_gateway_with_another_pepper_is_not_ready() {
-    let mut cluster = TestCluster::start().await;
-    let token = cluster.token().await;
+    let (mut cluster, token) = TestCluster::with_token().await;
     let mut keys = keys(&[4]);
     keys.peppers = vec![[9; 32].into()];
     cluster

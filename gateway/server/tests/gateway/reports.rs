@@ -9,7 +9,7 @@ use quorate_proto::{
     },
     command::CommandBody,
     counts::{DayCounts, DayKey},
-    ids::{ProgramId, RequestId, SiteCode, SiteType},
+    ids::{RequestId, SiteCode, SiteType},
     outcome::{Outcome, SlipOutcome, SlipResult, StockOutcome},
     query::{Answer, Page, Query},
     sale::{
@@ -18,14 +18,14 @@ use quorate_proto::{
     },
     site::{Region, SiteProfile},
     status::{ErrorReason, METADATA_FIELD, metadata_of, reason_of},
-    stock::{ListedSale, SiteSale},
+    stock::ListedSale,
     v1,
 };
-use tonic::Request;
 
 use crate::support::{
-    CITIZEN, REQUEST_ID, SITE, TestCluster, citizen,
-    node::{Received, Reply, last_page, product, site, succeed},
+    CITIZEN, REQUEST_ID, Refused as _, SITE, TestCluster, assert_field, citizen,
+    node::{Received, Reply, last_page, site, site_sale, slip_outcome, succeed},
+    within,
 };
 
 const SALE_REQUEST_ID: &str = "0190f3a2-7c1b-7d4e-8f00-1234567890ac";
@@ -35,8 +35,7 @@ const SHORT_TIMEOUT: Duration = Duration::from_secs(1);
 
 #[tokio::test]
 async fn a_site_is_suspended_and_resumed() {
-    let cluster = TestCluster::start().await;
-    let mut client = cluster.operator().await;
+    let (cluster, mut client) = TestCluster::with_operator().await;
     let suspend = |suspended| SuspendSiteRequest {
         site_code: SITE.into(),
         suspended,
@@ -61,23 +60,21 @@ async fn a_site_is_suspended_and_resumed() {
     cluster.script(1, |_| {
         Reply::Outcome(Outcome::Stock(StockOutcome::SiteUnknown))
     });
-    let status = client.suspend_site(suspend(false)).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::UnknownSite));
+    let answer = client.suspend_site(suspend(false)).await;
+    answer.refused(ErrorReason::UnknownSite);
     let invalid = SuspendSiteRequest {
         site_code: "a b".into(),
         ..suspend(true)
     };
-    let status = client.suspend_site(invalid).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::InvalidField));
+    let answer = client.suspend_site(invalid).await;
+    answer.refused(ErrorReason::InvalidField);
     let contradictory = SuspendSiteRequest {
         closed: true,
         ..suspend(false)
     };
     let status = client.suspend_site(contradictory).await.unwrap_err();
-    assert_eq!(
-        metadata_of(&status, METADATA_FIELD).as_deref(),
-        Some("closed")
-    );
+    let field = metadata_of(&status, METADATA_FIELD);
+    assert_eq!(field.as_deref(), Some("closed"));
 }
 
 fn correction() -> Correction {
@@ -128,8 +125,7 @@ fn corrected_sale() -> Sale {
 
 #[tokio::test]
 async fn an_operator_sees_all_sales_of_a_person() {
-    let cluster = TestCluster::start().await;
-    let mut client = cluster.operator().await;
+    let (cluster, mut client) = TestCluster::with_operator().await;
     cluster.script(1, |received| {
         let page = match received.query() {
             Some(Query::Sales { after, .. }) if after == b"next" => {
@@ -164,8 +160,8 @@ async fn an_operator_sees_all_sales_of_a_person() {
     assert_eq!(purchase.product, "mask", "the program's first product");
 
     let without_id = ListCitizenSalesRequest::default();
-    let status = client.list_citizen_sales(without_id).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::InvalidCitizenId));
+    let answer = client.list_citizen_sales(without_id).await;
+    answer.refused(ErrorReason::InvalidCitizenId);
 }
 
 fn correct() -> CorrectSaleRequest {
@@ -181,8 +177,7 @@ fn correct() -> CorrectSaleRequest {
 
 #[tokio::test]
 async fn a_correction_contains_reason_case_number_and_operator() {
-    let cluster = TestCluster::start().await;
-    let mut client = cluster.operator().await;
+    let (cluster, mut client) = TestCluster::with_operator().await;
     let response = client.correct_sale(correct()).await.unwrap();
     let result = response.into_inner().result.unwrap();
     assert!(result.voided);
@@ -197,8 +192,7 @@ async fn a_correction_contains_reason_case_number_and_operator() {
 
 #[tokio::test]
 async fn an_invalid_correction_is_refused_by_field_and_not_sent() {
-    let cluster = TestCluster::start().await;
-    let mut client = cluster.operator().await;
+    let (cluster, mut client) = TestCluster::with_operator().await;
     type Change = fn(&mut CorrectSaleRequest);
     use ErrorReason as R;
     let cases: [(Change, R, &str); 9] = [
@@ -232,9 +226,7 @@ async fn an_invalid_correction_is_refused_by_field_and_not_sent() {
         let mut request = correct();
         change(&mut request);
         let status = client.correct_sale(request).await.unwrap_err();
-        assert_eq!(reason_of(&status), Some(reason), "{status:?}");
-        let named = metadata_of(&status, METADATA_FIELD);
-        assert_eq!(named.as_deref(), Some(field), "{status:?}");
+        assert_field(&status, reason, field);
         assert!(!status.message().contains("123"), "{status:?}");
     }
     assert!(cluster.node(1).received().is_empty());
@@ -242,8 +234,7 @@ async fn an_invalid_correction_is_refused_by_field_and_not_sent() {
 
 #[tokio::test]
 async fn an_operator_confirms_or_rejects_a_paper_sale() {
-    let cluster = TestCluster::start().await;
-    let mut client = cluster.operator().await;
+    let (cluster, mut client) = TestCluster::with_operator().await;
     let results = [
         (true, SlipResult::OverQuotaRecorded),
         (false, SlipResult::Rejected(SlipRejection::NotConfirmed)),
@@ -251,13 +242,9 @@ async fn an_operator_confirms_or_rejects_a_paper_sale() {
     for (confirmed, result) in results {
         cluster.script(1, move |_| {
             Reply::Outcome(Outcome::Slip(SlipOutcome {
-                result,
                 over_by: 1,
-                remaining: 0,
                 irregularity: Some(DenialReason::QuantityTooLarge),
-                irregularity_detail: None,
-                product: None,
-                undone_at_ms: None,
+                ..slip_outcome(result)
             }))
         });
         let correct = correct();
@@ -292,8 +279,7 @@ async fn an_operator_confirms_or_rejects_a_paper_sale() {
             ..request
         };
         let status = client.review_large_sale(without_reason).await.unwrap_err();
-        let field = metadata_of(&status, METADATA_FIELD);
-        assert_eq!(field.as_deref(), Some("reason"));
+        assert_field(&status, ErrorReason::InvalidField, "reason");
     }
 }
 
@@ -305,17 +291,7 @@ fn paper_sale(shard: u32, number: u8) -> (Option<SiteProfile>, ListedSale) {
     let sale = ListedSale {
         request_id: RequestId::from_bytes([number; 16]).unwrap(),
         sold_at_ms: 5_000,
-        sale: SiteSale {
-            program: ProgramId::parse("mask").unwrap(),
-            product: product(),
-            quantity: 4,
-            kind: SaleKind::Paper,
-            over_by: 2,
-            voided_at_ms: None,
-            granted: None,
-            line: None,
-            flag: None,
-        },
+        sale: site_sale(SaleKind::Paper, 4, 2),
         awaits_confirmation: false,
     };
     (Some(site), sale)
@@ -338,12 +314,6 @@ fn over_quota(received: &Received) -> Reply {
         rows: rows.collect(),
         next: next.to_vec(),
     }))
-}
-
-fn within<T>(timeout: Duration, message: T) -> Request<T> {
-    let mut request = Request::new(message);
-    request.set_timeout(timeout);
-    request
 }
 
 #[tokio::test]
@@ -373,8 +343,7 @@ async fn sales_beyond_the_ration_are_listed_by_shard() {
         to: Some(prost_types::Timestamp::default()),
     };
     let status = client.report_over_quota(empty_range).await.unwrap_err();
-    let field = metadata_of(&status, METADATA_FIELD);
-    assert_eq!(field.as_deref(), Some("to"));
+    assert_field(&status, ErrorReason::InvalidField, "to");
 }
 
 #[tokio::test]
@@ -461,8 +430,7 @@ async fn days_are_summed_over_all_shards() {
         first_date: "2020-03-09".into(),
         last_date: "2020-03-31".into(),
     };
-    let answers = client.report_daily(request).await.unwrap();
-    let mut answers = answers.into_inner();
+    let mut answers = client.report_daily(request).await.unwrap().into_inner();
     let mut days = Vec::new();
     while let Some(page) = answers.message().await.unwrap() {
         days.extend(page.days);
@@ -492,6 +460,6 @@ async fn days_are_summed_over_all_shards() {
         program: "soap".into(),
         ..ReportDailyRequest::default()
     };
-    let status = client.report_daily(unknown).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::UnknownProgram));
+    let answer = client.report_daily(unknown).await;
+    answer.refused(ErrorReason::UnknownProgram);
 }

@@ -7,7 +7,7 @@ use futures_util::stream;
 use http::uri::PathAndQuery;
 use prost::Message as _;
 use prost_types::FileDescriptorSet;
-use quorate_link::{IntegrationRole, Operator, OperatorRole, Role};
+use quorate_link::{IntegrationRole, OperatorRole, Role};
 use quorate_proto::{
     FILE_DESCRIPTOR_SET,
     ids::NodeId,
@@ -16,7 +16,7 @@ use quorate_proto::{
 use tonic::{Request, Status, client::Grpc, transport::Channel};
 use tonic_prost::ProstCodec;
 
-use crate::support::TestCluster;
+use crate::support::{TestCluster, operator_with};
 
 /// Which callers a service admits.
 #[derive(Clone, Copy, Debug, PartialEq)]
@@ -116,11 +116,8 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
     let cluster = TestCluster::start().await;
     let mut callers = Vec::new();
     for role in OperatorRole::ALL {
-        let operator = Operator {
-            name: role.name().to_owned(),
-            roles: [role].into(),
-        };
-        callers.push((role, cluster.channel_as(Role::Operator(operator)).await));
+        let operator = operator_with(role.name(), role);
+        callers.push((role, cluster.channel_as(operator).await));
     }
     let admin = methods().into_iter();
     for (service, method) in admin.filter(|(service, _)| service == "quorate.admin.v1.Admin") {
@@ -143,7 +140,7 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
             .partition(|it| it.action == "refused");
         assert_eq!(refusals.len(), callers.len() - admitted.len(), "{method}");
         let entries: Vec<_> = entries.iter().map(|it| &*it.operator).collect();
-        if method == "ImportRegister" {
+        if method == "ImportRows" {
             assert_eq!(admitted, ["registrar"]);
         }
         if FOR_ALL_OPERATORS.contains(&&*method) {
@@ -158,13 +155,10 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
                 "SettleSale",
                 "Grant",
                 "GetHolder",
-                "SetRegisterRow",
                 "CorrectRegisterRow",
-                "CorrectHolderRow",
                 "SetHold",
                 "BeginImport",
                 "ImportRows",
-                "ImportHolderRows",
                 "EndLacking",
                 "UndoImport",
                 "BlockCards",
@@ -197,8 +191,7 @@ async fn an_operator_needs_a_role_and_leaves_an_entry() {
 
 #[tokio::test]
 async fn every_method_admits_only_its_callers() {
-    let cluster = TestCluster::start().await;
-    let token = cluster.token().await;
+    let (cluster, token) = TestCluster::with_token().await;
     let anonymous = cluster.channel().await;
     let node = cluster.channel_as(Role::Node(NodeId(1))).await;
     let gateway = cluster.channel_as(Role::Gateway("one".into())).await;

@@ -7,7 +7,7 @@ use quorate_gateway::{GatewayConfig, RotatingKeys};
 use quorate_link::{Reloadable, Role, TlsClient, TlsMaterial, certs::CertificateAuthority};
 use quorate_proto::{
     admin::{ListSessionLimitsRequest, admin_client::AdminClient},
-    status::{ErrorReason, reason_of},
+    status::ErrorReason,
     v1::ration_client::RationClient,
 };
 use tokio::sync::mpsc;
@@ -16,7 +16,9 @@ use tonic::Status;
 
 use crate::{
     http_client::get,
-    support::{CLUSTER_ID, REQUEST_ID, TestCluster, keys, record, with_authorization},
+    support::{
+        CLUSTER_ID, REQUEST_ID, Refused as _, TestCluster, keys, record, with_authorization,
+    },
 };
 
 /// Stands for the files of a gateway.
@@ -76,8 +78,7 @@ async fn accepts(cluster: &TestCluster, authority: &CertificateAuthority, truste
 async fn an_authority_is_replaced_while_terminals_sell() {
     let mut files = None;
     let follow = |config: &mut GatewayConfig| files = Some(Files::of(&mut config.tls));
-    let cluster = TestCluster::start_with(1, follow).await;
-    cluster.elect(1, 1);
+    let cluster = TestCluster::start_configured(follow).await;
     let files = files.unwrap();
     let (old, new) = (
         &cluster.authority,
@@ -117,16 +118,13 @@ async fn an_authority_is_replaced_while_terminals_sell() {
 }
 
 async fn sell(cluster: &TestCluster, token: &str) -> Result<(), Status> {
-    let mut client = RationClient::new(cluster.channel().await);
-    let request = with_authorization(record(REQUEST_ID), &format!("Bearer {token}"));
-    client.record(request).await.map(drop)
+    cluster.resume(token).await.sell().await.map(drop)
 }
 
 #[tokio::test]
 async fn a_token_key_is_replaced_at_one_gateway_after_the_other() {
     let mut files = Vec::new();
-    let mut cluster = TestCluster::start_with(1, |config| files.push(keys_of(config))).await;
-    cluster.elect(1, 1);
+    let mut cluster = TestCluster::start_configured(|config| files.push(keys_of(config))).await;
     let mut addresses = vec![cluster.gateway];
     cluster
         .change_gateway_with(|config| files.push(keys_of(config)))
@@ -152,8 +150,8 @@ async fn a_token_key_is_replaced_at_one_gateway_after_the_other() {
         files.change(Ok(keys(&[5]))).await;
         cluster.gateway = *gateway;
         sell(&cluster, &tokens[5]).await.unwrap();
-        let ended = sell(&cluster, &tokens[0]).await.unwrap_err();
-        assert_eq!(reason_of(&ended), Some(ErrorReason::SessionInvalid));
+        let answer = sell(&cluster, &tokens[0]).await;
+        answer.refused(ErrorReason::SessionInvalid);
     }
 }
 
@@ -163,8 +161,7 @@ async fn files_that_cannot_be_used_are_reported() {
     let follow = |config: &mut GatewayConfig| {
         files = Some((Files::of(&mut config.tls), keys_of(config)));
     };
-    let cluster = TestCluster::start_with(1, follow).await;
-    cluster.elect(1, 1);
+    let cluster = TestCluster::start_configured(follow).await;
     let (certificates, secrets) = files.unwrap();
     let token = cluster.token().await;
     let reported = async |refused: u8| {

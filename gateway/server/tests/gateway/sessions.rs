@@ -1,6 +1,6 @@
 //! Where an operator has limited how many terminals of a site may be logged in at the same time.
 
-use std::{num::NonZeroU32, time::Duration};
+use std::num::NonZeroU32;
 
 use quorate_proto::{
     admin::{ForgetSessionsRequest, LimitSessionsRequest, ListSessionLimitsRequest, SessionLimit},
@@ -8,31 +8,25 @@ use quorate_proto::{
     command::{CommandBody, CountSession},
     ids::{DeviceId, SiteCode, SiteType},
     outcome::{Outcome, SessionOutcome},
-    status::{ErrorReason, METADATA_FIELD, metadata_of, reason_of},
-    v1::sessions_client::SessionsClient,
+    status::ErrorReason,
 };
 use tonic::Code;
 
 use crate::support::{
-    DEVICE, SITE, TestCluster, challenge, device_key,
+    DEVICE, Refused as _, SITE, TestCluster, assert_field,
     node::{Reply, succeed},
-    open_session, view,
 };
 
 /// Has the nodes report this limit for pharmacies, and waits until the gateway knows it.
 async fn limit_pharmacies(cluster: &TestCluster, version: u64, terminals_max: Option<NonZeroU32>) {
-    let addresses: Vec<_> = cluster.nodes.iter().map(|it| it.address.clone()).collect();
-    let mut view = view(&addresses, 1);
-    view.version = version;
+    let mut view = cluster.view(version);
     view.session_limits = terminals_max.map(|terminals_max| {
         vec![cluster::SessionLimit {
             site_type: SiteType::PHARMACY,
             terminals_max,
         }]
     });
-    for node in &cluster.nodes {
-        node.publish(Some(view.clone()), vec![]);
-    }
+    cluster.publish(&view).await;
     let expected: Vec<_> = terminals_max
         .map(|terminals_max| SessionLimit {
             site_type: "01".to_owned(),
@@ -41,13 +35,8 @@ async fn limit_pharmacies(cluster: &TestCluster, version: u64, terminals_max: Op
         .into_iter()
         .collect();
     let mut operator = cluster.operator().await;
-    let mut limits = async || -> Vec<SessionLimit> {
-        let answer = operator.list_session_limits(ListSessionLimitsRequest {});
-        answer.await.unwrap().into_inner().limits
-    };
-    while limits().await != expected {
-        cluster.env.sleep(Duration::from_millis(10)).await;
-    }
+    let answer = operator.list_session_limits(ListSessionLimitsRequest {});
+    assert_eq!(answer.await.unwrap().into_inner().limits, expected);
 }
 
 #[tokio::test]
@@ -58,9 +47,7 @@ async fn a_limit_applies_to_the_next_login() {
 
     let one = NonZeroU32::MIN;
     limit_pharmacies(&cluster, 2, Some(one)).await;
-    let mut sessions = SessionsClient::new(cluster.channel().await);
-    let request = open_session(challenge(&mut sessions).await, &device_key());
-    let opened = sessions.open_session(request).await.unwrap().into_inner();
+    let opened = cluster.log_in(false).await.unwrap();
     let count = CommandBody::CountSession(CountSession {
         site_code: SiteCode::parse(SITE).unwrap(),
         device_id: DeviceId::parse(DEVICE).unwrap(),
@@ -88,10 +75,8 @@ async fn a_login_beyond_the_limit_is_refused_with_advice() {
         })),
         None => succeed(received),
     });
-    let mut sessions = SessionsClient::new(cluster.channel().await);
-    let request = open_session(challenge(&mut sessions).await, &device_key());
-    let status = sessions.open_session(request).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::TooManyTerminals));
+    let answer = cluster.log_in(false).await;
+    let status = answer.refused(ErrorReason::TooManyTerminals);
     assert_eq!(status.code(), Code::FailedPrecondition);
     for advice in ["till-9", "in 8 minutes", "operator"] {
         assert!(status.message().contains(advice), "{status:?}");
@@ -100,8 +85,7 @@ async fn a_login_beyond_the_limit_is_refused_with_advice() {
 
 #[tokio::test]
 async fn an_operator_limits_the_terminals_of_a_type_of_site() {
-    let cluster = TestCluster::start().await;
-    let mut operator = cluster.operator().await;
+    let (cluster, mut operator) = TestCluster::with_operator().await;
     let request = |site_type: &str, terminals_max, dry_run| LimitSessionsRequest {
         site_type: site_type.to_owned(),
         terminals_max,
@@ -129,16 +113,13 @@ async fn an_operator_limits_the_terminals_of_a_type_of_site() {
         (request("02", Some(0), false), "terminals_max"),
     ] {
         let status = operator.limit_sessions(wrong).await.unwrap_err();
-        assert_eq!(reason_of(&status), Some(ErrorReason::InvalidField));
-        let named = metadata_of(&status, METADATA_FIELD);
-        assert_eq!(named.as_deref(), Some(field));
+        assert_field(&status, ErrorReason::InvalidField, field);
     }
 }
 
 #[tokio::test]
 async fn an_operator_frees_the_places_of_a_site() {
-    let cluster = TestCluster::start().await;
-    let mut operator = cluster.operator().await;
+    let (cluster, mut operator) = TestCluster::with_operator().await;
     let request = ForgetSessionsRequest {
         site_code: SITE.to_owned(),
     };

@@ -12,21 +12,20 @@ use quorate_proto::{
     ids::{DeviceId, GroundId, ProgramId, RequestId, SiteType},
     internal::refusal::Kind,
     outcome::{Outcome, SlipOutcome, SlipResult},
-    query::Answer,
     sale::{DenialReason, Proxy, SlipRejection},
     slip::signed_bytes,
     status::{ErrorReason, reason_of},
     v1::{
-        self, Slip, UploadSlipsRequest, UploadSlipsResponse, Warning,
-        sessions_client::SessionsClient, slips_client::SlipsClient,
+        self, Slip, SlipRejection as R, UploadSlipsRequest, UploadSlipsResponse, Warning,
+        slips_client::SlipsClient,
     },
 };
-use tonic::Request;
+use tonic::{Request, Status, Streaming};
 
 use crate::support::{
-    CITIZEN, DEVICE, SITE, TestCluster, challenge, device_key,
-    node::{Reply, refuse, succeed},
-    open_session,
+    CITIZEN, DEVICE, Refused as _, SITE, TestCluster, device_key, list_sales,
+    node::{Reply, accept_slips, refuse, slip_outcome, succeed},
+    with_authorization,
 };
 
 /// The key that seals with this secret. The gateway publishes 6 and still opens slips that were sealed to 7.
@@ -83,18 +82,25 @@ fn changed(cluster: &TestCluster, number: u8, change: impl FnOnce(&mut Slip)) ->
     slip
 }
 
+/// Sends one message for each slip, in the session of this token.
+pub(crate) async fn open_upload(
+    cluster: &TestCluster,
+    token: &str,
+    slips: impl IntoIterator<Item = Option<Slip>>,
+) -> Result<Streaming<UploadSlipsResponse>, Status> {
+    let messages = Vec::from_iter(slips.into_iter().map(|slip| UploadSlipsRequest { slip }));
+    let request = with_authorization(stream::iter(messages), &format!("Bearer {token}"));
+    let mut client = SlipsClient::new(cluster.channel().await);
+    Ok(client.upload_slips(request).await?.into_inner())
+}
+
 /// Uploads the slips and returns the answers by sequence.
 pub(crate) async fn upload(
     cluster: &TestCluster,
     slips: Vec<Slip>,
 ) -> BTreeMap<u64, UploadSlipsResponse> {
-    let mut terminal = cluster.slips().await;
-    let messages = slips.into_iter();
-    let messages = messages.map(|slip| UploadSlipsRequest { slip: Some(slip) });
-    let messages = stream::iter(messages.collect::<Vec<_>>());
-    let request = terminal.request_without_deadline(messages);
-    let answers = terminal.client.upload_slips(request).await.unwrap();
-    let answers: Vec<_> = answers.into_inner().map(Result::unwrap).collect().await;
+    let answers = open_upload(cluster, &cluster.token().await, slips.into_iter().map(Some)).await;
+    let answers: Vec<_> = answers.unwrap().map(Result::unwrap).collect().await;
     let count = answers.len();
     let by_sequence: BTreeMap<_, _> = answers.into_iter().map(|a| (a.sequence, a)).collect();
     assert_eq!(by_sequence.len(), count, "each slip is answered once");
@@ -102,15 +108,7 @@ pub(crate) async fn upload(
 }
 
 pub(crate) fn decided(result: SlipResult) -> Reply {
-    Reply::Outcome(Outcome::Slip(SlipOutcome {
-        result,
-        over_by: 0,
-        remaining: 0,
-        irregularity: None,
-        irregularity_detail: None,
-        product: None,
-        undone_at_ms: None,
-    }))
+    Reply::Outcome(Outcome::Slip(slip_outcome(result)))
 }
 
 /// Has node 1 reply to slips what `decide` returns for their sequence.
@@ -130,6 +128,10 @@ pub(crate) fn recorded(cluster: &TestCluster) -> Vec<RecordSlip> {
             _ => None,
         })
         .collect()
+}
+
+fn sequences(cluster: &TestCluster) -> Vec<u64> {
+    recorded(cluster).iter().map(|slip| slip.sequence).collect()
 }
 
 #[tokio::test]
@@ -164,35 +166,19 @@ async fn an_authentic_slip_reaches_the_citizens_shard_unchanged() {
 async fn every_outcome_of_a_shard_is_passed_on() {
     let cluster = TestCluster::start().await;
     let rejections = [
-        (SlipRejection::TooOld, v1::SlipRejection::TooOld),
-        (SlipRejection::InTheFuture, v1::SlipRejection::InTheFuture),
-        (
-            SlipRejection::UnknownProgram,
-            v1::SlipRejection::UnknownProgram,
-        ),
-        (
-            SlipRejection::UnknownProduct,
-            v1::SlipRejection::UnknownProduct,
-        ),
-        (
-            SlipRejection::InvalidQuantity,
-            v1::SlipRejection::InvalidQuantity,
-        ),
-        (
-            SlipRejection::RequestIdConflict,
-            v1::SlipRejection::RequestIdConflict,
-        ),
+        (SlipRejection::TooOld, R::TooOld),
+        (SlipRejection::InTheFuture, R::InTheFuture),
+        (SlipRejection::UnknownProgram, R::UnknownProgram),
+        (SlipRejection::UnknownProduct, R::UnknownProduct),
+        (SlipRejection::InvalidQuantity, R::InvalidQuantity),
+        (SlipRejection::RequestIdConflict, R::RequestIdConflict),
     ];
     script(&cluster, move |sequence| match sequence {
         1 => decided(SlipResult::Duplicate),
         2 => Reply::Outcome(Outcome::Slip(SlipOutcome {
-            result: SlipResult::OverQuotaRecorded,
             over_by: 1,
-            remaining: 0,
             irregularity: Some(DenialReason::NotYourDay),
-            irregularity_detail: None,
-            product: None,
-            undone_at_ms: None,
+            ..slip_outcome(SlipResult::OverQuotaRecorded)
         })),
         other => decided(SlipResult::Rejected(rejections[other as usize - 3].0)),
     });
@@ -223,13 +209,9 @@ async fn the_answer_to_a_slip_does_not_say_what_the_person_has_left() {
     ];
     script(&cluster, move |sequence| {
         Reply::Outcome(Outcome::Slip(SlipOutcome {
-            result: results[sequence as usize - 1],
             over_by: 1,
             remaining: 2,
-            irregularity: None,
-            irregularity_detail: None,
-            product: None,
-            undone_at_ms: None,
+            ..slip_outcome(results[sequence as usize - 1])
         }))
     });
     let slips = (1..=5).map(|number| slip(&cluster, number)).collect();
@@ -243,8 +225,7 @@ async fn paper_sales_beyond_the_limit_of_a_day_wait_for_an_operator() {
     let limit = |config: &mut GatewayConfig| {
         config.terminals.as_mut().unwrap().paper_sales_per_day = 2;
     };
-    let cluster = TestCluster::start_with(1, limit).await;
-    cluster.elect(1, 1);
+    let cluster = TestCluster::start_configured(limit).await;
     let outcome = async |number: u8| {
         let answers = upload(&cluster, vec![slip(&cluster, number)]).await;
         answers[&u64::from(number)].clone()
@@ -261,77 +242,43 @@ async fn paper_sales_beyond_the_limit_of_a_day_wait_for_an_operator() {
     assert!(!waits.is_final(), "it stays in the journal");
     assert!(waits.detail.contains("an operator"), "{waits:?}");
 
-    cluster.script(1, |received| {
-        let mut reply = succeed(received);
-        if let Reply::Answer(Answer::Device(device)) = &mut reply {
-            device.slips_until_ms = Some(i64::MAX);
-        }
-        reply
-    });
+    cluster.script(1, |received| accept_slips(received, Some(i64::MAX)));
     assert_eq!(outcome(4).await.outcome(), v1::SlipOutcome::Accepted);
 }
 
 #[tokio::test]
 async fn invalid_slips_are_rejected_without_asking_the_citizens_shard() {
-    use v1::SlipRejection as R;
     let cluster = TestCluster::start().await;
     let unsigned = |change: fn(&mut Slip), number| {
         let mut slip = slip(&cluster, number);
         change(&mut slip);
         slip
     };
-    let moved = {
-        let from = slip(&cluster, 99);
-        changed(&cluster, 9, |slip| {
-            slip.sealed_citizen = from.sealed_citizen
-        })
-    };
-    let by_another_key = {
-        let mut slip = slip(&cluster, 6);
-        sign(&mut slip, &SigningKey::from_bytes(&[9; 32]));
-        slip
-    };
+    let signed = |number, change: fn(&mut Slip)| changed(&cluster, number, change);
+    let from = slip(&cluster, 99).sealed_citizen;
+    let moved = changed(&cluster, 9, |slip| slip.sealed_citizen = from);
+    let mut by_another_key = slip(&cluster, 6);
+    sign(&mut by_another_key, &SigningKey::from_bytes(&[9; 32]));
+    let truncated = unsigned(|slip| slip.signature.truncate(63), 7);
+    let foreign = signed(3, |slip| slip.site_code = "P-0002".into());
+    let of_other_till = signed(4, |slip| slip.device_id = "till-9".into());
+    let invalid_id = sealed(&cluster, 10, "901301-1234568", &sealing(6));
+    let no_program = signed(12, |slip| slip.program = "MASK".into());
+    let no_product = signed(13, |slip| slip.product = "KF 94".into());
     let cases = vec![
-        (
-            changed(&cluster, 1, |slip| slip.sold_at = None),
-            R::Malformed,
-        ),
-        (
-            changed(&cluster, 2, |slip| slip.request_id = "x".into()),
-            R::Malformed,
-        ),
-        (
-            changed(&cluster, 3, |slip| slip.site_code = "P-0002".into()),
-            R::ForeignDevice,
-        ),
-        (
-            changed(&cluster, 4, |slip| slip.device_id = "till-9".into()),
-            R::ForeignDevice,
-        ),
+        (signed(1, |slip| slip.sold_at = None), R::Malformed),
+        (signed(2, |slip| slip.request_id = "x".into()), R::Malformed),
+        (foreign, R::ForeignDevice),
+        (of_other_till, R::ForeignDevice),
         (unsigned(|slip| slip.quantity = 1, 5), R::BadSignature),
         (by_another_key, R::BadSignature),
-        (
-            unsigned(|slip| slip.signature.truncate(63), 7),
-            R::BadSignature,
-        ),
+        (truncated, R::BadSignature),
         (sealed(&cluster, 8, CITIZEN, &sealing(8)), R::UnreadableId),
         (moved, R::UnreadableId),
-        (
-            sealed(&cluster, 10, "901301-1234568", &sealing(6)),
-            R::InvalidId,
-        ),
-        (
-            changed(&cluster, 11, |slip| slip.quantity = 0),
-            R::InvalidQuantity,
-        ),
-        (
-            changed(&cluster, 12, |slip| slip.program = "MASK".into()),
-            R::UnknownProgram,
-        ),
-        (
-            changed(&cluster, 13, |slip| slip.product = "KF 94".into()),
-            R::UnknownProduct,
-        ),
+        (invalid_id, R::InvalidId),
+        (signed(11, |slip| slip.quantity = 0), R::InvalidQuantity),
+        (no_program, R::UnknownProgram),
+        (no_product, R::UnknownProduct),
     ];
     let mut slips: Vec<_> = cases.iter().map(|(slip, _)| slip.clone()).collect();
     // A valid one among them.
@@ -345,11 +292,7 @@ async fn invalid_slips_are_rejected_without_asking_the_citizens_shard() {
         assert!(!answer.detail.is_empty() && !answer.detail.contains("9013"));
     }
     assert_eq!(answers[&50].outcome(), v1::SlipOutcome::Accepted);
-    let reached: Vec<_> = recorded(&cluster)
-        .iter()
-        .map(|slip| slip.sequence)
-        .collect();
-    assert_eq!(reached, [50]);
+    assert_eq!(sequences(&cluster), [50]);
 }
 
 #[tokio::test]
@@ -386,30 +329,17 @@ async fn an_undecided_slip_does_not_delay_the_others() {
         assert_eq!(answer.outcome(), v1::SlipOutcome::NotDecided);
         assert!(!answer.detail.is_empty());
     }
-    let rest = answers.range(3..);
-    assert!(
-        rest.into_iter()
-            .all(|(_, a)| a.outcome() == v1::SlipOutcome::Accepted)
-    );
+    for (_, answer) in answers.range(3..) {
+        assert_eq!(answer.outcome(), v1::SlipOutcome::Accepted);
+    }
 }
 
 #[tokio::test]
 async fn an_empty_message_is_rejected_without_ending_the_stream() {
-    let cluster = TestCluster::start().await;
-    let messages = vec![
-        UploadSlipsRequest { slip: None },
-        UploadSlipsRequest {
-            slip: Some(slip(&cluster, 1)),
-        },
-    ];
-    let mut terminal = cluster.slips().await;
-    let request = terminal.request_without_deadline(stream::iter(messages));
-    let answers = terminal.client.upload_slips(request).await.unwrap();
-    let mut outcomes: Vec<_> = answers
-        .into_inner()
-        .map(|answer| answer.unwrap().outcome())
-        .collect()
-        .await;
+    let (cluster, token) = TestCluster::with_token().await;
+    let answers = open_upload(&cluster, &token, [None, Some(slip(&cluster, 1))]).await;
+    let outcomes = answers.unwrap().map(|answer| answer.unwrap().outcome());
+    let mut outcomes: Vec<_> = outcomes.collect().await;
     outcomes.sort_unstable();
     assert_eq!(
         outcomes,
@@ -455,17 +385,13 @@ async fn an_upload_needs_a_session_and_small_messages() {
     let cluster = TestCluster::start().await;
     let mut client = SlipsClient::new(cluster.channel().await);
     let anonymous = Request::new(stream::iter(Vec::<UploadSlipsRequest>::new()));
-    let status = client.upload_slips(anonymous).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::SessionMissing));
+    let answer = client.upload_slips(anonymous).await;
+    answer.refused(ErrorReason::SessionMissing);
 
     let large = changed(&cluster, 1, |slip| slip.program = "x".repeat(70_000));
-    let message = UploadSlipsRequest { slip: Some(large) };
-    let mut terminal = cluster.slips().await;
-    let request = terminal.request_without_deadline(stream::iter(vec![message]));
-    let answers = terminal.client.upload_slips(request).await.unwrap();
-    let mut answers = answers.into_inner();
-    let status = answers.next().await.unwrap().unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::MessageTooLarge));
+    let answers = open_upload(&cluster, &cluster.token().await, [Some(large)]).await;
+    let first = answers.unwrap().message().await;
+    first.refused(ErrorReason::MessageTooLarge);
 }
 
 #[tokio::test]
@@ -481,32 +407,26 @@ async fn the_content_of_a_refused_message_is_not_read_as_further_slips() {
         sealed_citizen: content.into(),
         ..Slip::default()
     };
-    let messages = vec![message(large), message(slip(&cluster, 2))];
-    let mut terminal = cluster.slips().await;
-    let request = terminal.request_without_deadline(stream::iter(messages));
-    let answers = terminal.client.upload_slips(request).await.unwrap();
-    let status = answers.into_inner().next().await.unwrap().unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::MessageTooLarge));
+    let slips = [large, slip(&cluster, 2)].map(Some);
+    let answers = open_upload(&cluster, &cluster.token().await, slips).await;
+    let first = answers.unwrap().message().await;
+    first.refused(ErrorReason::MessageTooLarge);
 
     // A slip of the first upload would reach the node before this one is answered.
     upload(&cluster, vec![slip(&cluster, 3)]).await;
-    let sequences: Vec<_> = recorded(&cluster).iter().map(|it| it.sequence).collect();
-    assert_eq!(sequences, [3]);
+    assert_eq!(sequences(&cluster), [3]);
 }
 
 #[tokio::test]
 async fn the_login_response_contains_the_keys_for_paper_sales() {
     let cluster = TestCluster::start().await;
-    let mut sessions = SessionsClient::new(cluster.channel().await);
-    let request = open_session(challenge(&mut sessions).await, &device_key());
-    let opened = sessions.open_session(request).await.unwrap().into_inner();
+    let opened = cluster.log_in(false).await.unwrap();
     let key = opened.sealing_key.unwrap();
     assert_eq!(key.public_key, sealing(6).public().as_slice());
     assert_eq!(key.id, sealing(6).id());
 
     // The same at every login, so that each terminal of the site derives the same request ids.
-    let request = open_session(challenge(&mut sessions).await, &device_key());
-    let again = sessions.open_session(request).await.unwrap().into_inner();
+    let again = cluster.log_in(false).await.unwrap();
     assert_eq!(opened.paper_list_key.len(), 32);
     assert_eq!(opened.paper_list_key, again.paper_list_key);
 }
@@ -515,14 +435,9 @@ async fn the_login_response_contains_the_keys_for_paper_sales() {
 #[tokio::test]
 async fn look_ups_for_a_list_have_a_budget_that_only_its_new_lines_give_back() {
     let cluster = TestCluster::start_limited(1).await;
-    let mut terminal = cluster.ration().await;
-    let mut look_up = async |for_paper_list| {
-        let request = terminal.request(v1::ListSalesRequest {
-            citizen: crate::support::citizen(CITIZEN),
-            program: "mask".into(),
-            for_paper_list,
-        });
-        let answer = terminal.client.list_sales(request).await;
+    let terminal = cluster.ration().await;
+    let look_up = async |for_paper_list| {
+        let answer = terminal.list_sales(list_sales(for_paper_list)).await;
         answer.map(drop).map_err(|status| reason_of(&status))
     };
     let refused = Err(Some(ErrorReason::TooManyLookups));
@@ -557,13 +472,8 @@ async fn one_unary_call_answers_each_slip_and_says_which_sale_was_undone() {
     let slips = vec![Slip::default(), slip(&cluster, 1), slip(&cluster, 2)];
     let mut terminal = cluster.slips().await;
     let request = terminal.request(v1::HandInSlipsRequest { slips });
-    let mut answers = terminal
-        .client
-        .record_slips(request)
-        .await
-        .unwrap()
-        .into_inner()
-        .answers;
+    let recorded = terminal.client.record_slips(request).await;
+    let mut answers = recorded.unwrap().into_inner().answers;
     answers.sort_by_key(|it| it.sequence);
     let answers: Vec<_> = answers
         .iter()

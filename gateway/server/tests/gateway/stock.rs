@@ -4,27 +4,25 @@ use std::time::Duration;
 
 use quorate_proto::{
     command::CommandBody,
-    ids::{DeviceId, ProgramId, RequestId, SiteCode},
+    ids::{DeviceId, RequestId, SiteCode},
     internal::refusal::Kind,
     outcome::{CommandErrorKind, Outcome, StockOutcome},
     query::{Answer, Page, Query, StockAnswer, TimeRange},
     sale::SaleKind,
     site::SiteState,
-    status::{ErrorReason, METADATA_FIELD, METADATA_REQUEST_ID, metadata_of, reason_of},
-    stock::{
-        AdjustmentReason, ListedSale, SiteSale, StockAdjustment, StockChange, StockChangeKind,
-    },
+    status::{ErrorReason, METADATA_REQUEST_ID, metadata_of},
+    stock::{AdjustmentReason, ListedSale, StockAdjustment, StockChange, StockChangeKind},
     v1::{
         self, AdjustStockRequest, GetStockRequest, ListSiteSalesRequest, ReceiveStockRequest,
         ResumeSalesRequest, SetHeldRequest, SetNoticeRequest, StopSalesRequest,
     },
 };
-use tonic::Status;
 
 use crate::support::{
-    DEVICE, REQUEST_ID, SITE, TestCluster,
+    DEVICE, REQUEST_ID, Refused as _, SITE, TestCluster, assert_field,
     node::{
-        Received, Reply, command_error, last_page, product, refer_to, refuse, site, stock, succeed,
+        Received, Reply, command_error, last_page, product, refer_to, refuse, site_sale,
+        site_state, stock, succeed,
     },
 };
 
@@ -45,13 +43,11 @@ fn receive(quantity: u32) -> ReceiveStockRequest {
 
 #[tokio::test]
 async fn changes_reach_the_shard_with_site_and_device_of_the_session() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.stock().await;
+    let (cluster, terminal) = TestCluster::with_stock().await;
     let id = REQUEST_ID.to_owned();
 
-    let request = terminal.request(receive(250));
-    let response = terminal.client.receive_stock(request).await.unwrap();
-    let response = response.into_inner();
+    let response = terminal.receive_stock(receive(250)).await.unwrap();
+
     assert_eq!(response.request_id, REQUEST_ID);
     assert_eq!(response.position.unwrap().log_index, 5);
     let kept = response.stock.unwrap();
@@ -69,35 +65,30 @@ async fn changes_reach_the_shard_with_site_and_device_of_the_session() {
         note: "wet".into(),
         ..Default::default()
     };
-    let request = terminal.request(adjust);
-    terminal.client.adjust_stock(request).await.unwrap();
+    terminal.adjust_stock(adjust).await.unwrap();
     let held = SetHeldRequest {
         request_id: id.clone(),
         product: String::new(),
         held: 40,
         ..Default::default()
     };
-    let request = terminal.request(held);
-    terminal.client.set_held(request).await.unwrap();
+    terminal.set_held(held).await.unwrap();
     let stop = StopSalesRequest {
         request_id: id.clone(),
         product: String::new(),
     };
-    let request = terminal.request(stop);
-    terminal.client.stop_sales(request).await.unwrap();
+    terminal.stop_sales(stop).await.unwrap();
     let resume = ResumeSalesRequest {
         request_id: id.clone(),
         product: String::new(),
     };
-    let request = terminal.request(resume);
-    terminal.client.resume_sales(request).await.unwrap();
+    terminal.resume_sales(resume).await.unwrap();
     let notice = SetNoticeRequest {
         request_id: id,
         notice: "번호표 8시 30분부터".into(),
     };
-    let request = terminal.request(notice);
-    let set = terminal.client.set_notice(request).await.unwrap();
-    assert_eq!(set.into_inner().request_id, REQUEST_ID);
+    let set = terminal.set_notice(notice).await.unwrap();
+    assert_eq!(set.request_id, REQUEST_ID);
 
     let adjustment = StockAdjustment {
         delta: -5,
@@ -127,87 +118,61 @@ async fn changes_reach_the_shard_with_site_and_device_of_the_session() {
 
 #[tokio::test]
 async fn invalid_input_is_reported_by_field_and_not_sent() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.stock().await;
-    let mut found: Vec<(Status, ErrorReason, &str)> = Vec::new();
+    let (cluster, terminal) = TestCluster::with_stock().await;
     let quantity = ErrorReason::InvalidQuantity;
+    let (mut soap, mut without_id) = (receive(1), receive(1));
+    (soap.product, without_id.request_id) = ("soap".into(), "17".into());
     for (message, reason, field) in [
         (receive(0), quantity, "quantity"),
         (receive(1_000_001), quantity, "quantity"),
-        (
-            ReceiveStockRequest {
-                product: "soap".into(),
-                ..receive(1)
-            },
-            ErrorReason::InvalidField,
-            "product",
-        ),
-        (
-            ReceiveStockRequest {
-                request_id: "17".into(),
-                ..receive(1)
-            },
-            ErrorReason::InvalidRequestId,
-            "request_id",
-        ),
+        (soap, ErrorReason::InvalidField, "product"),
+        (without_id, ErrorReason::InvalidRequestId, "request_id"),
     ] {
-        let request = terminal.request(message);
-        let status = terminal.client.receive_stock(request).await.unwrap_err();
-        found.push((status, reason, field));
+        let status = terminal.receive_stock(message).await.unwrap_err();
+        assert_field(&status, reason, field);
     }
     let adjust = AdjustStockRequest {
         request_id: REQUEST_ID.into(),
         delta: 1,
         ..AdjustStockRequest::default()
     };
-    let request = terminal.request(adjust);
-    let status = terminal.client.adjust_stock(request).await.unwrap_err();
-    found.push((status, ErrorReason::InvalidField, "reason"));
+    let status = terminal.adjust_stock(adjust).await.unwrap_err();
+    assert_field(&status, ErrorReason::InvalidField, "reason");
     let held = SetHeldRequest {
         request_id: REQUEST_ID.into(),
         held: 1_000_001,
         ..SetHeldRequest::default()
     };
-    let request = terminal.request(held);
-    let status = terminal.client.set_held(request).await.unwrap_err();
-    found.push((status, ErrorReason::InvalidField, "held"));
+    let status = terminal.set_held(held).await.unwrap_err();
+    assert_field(&status, ErrorReason::InvalidField, "held");
     let notice = SetNoticeRequest {
         request_id: REQUEST_ID.into(),
         notice: "x".repeat(201),
     };
-    let request = terminal.request(notice);
-    let status = terminal.client.set_notice(request).await.unwrap_err();
-    found.push((status, ErrorReason::InvalidField, "notice"));
+    let status = terminal.set_notice(notice).await.unwrap_err();
+    assert_field(&status, ErrorReason::InvalidField, "notice");
 
-    for (status, reason, field) in found {
-        assert_eq!(reason_of(&status), Some(reason), "{status:?}");
-        let named = metadata_of(&status, METADATA_FIELD);
-        assert_eq!(named.as_deref(), Some(field), "{status:?}");
-    }
     assert!(cluster.node(1).received().is_empty());
 }
 
 #[tokio::test]
 async fn a_change_follows_the_leader_and_may_have_an_unknown_outcome() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.stock().await;
+    let (cluster, mut terminal) = TestCluster::with_stock().await;
     cluster.script(1, |_| refer_to(2));
-    let request = terminal.request(receive(1));
-    terminal.client.receive_stock(request).await.unwrap();
+    terminal.receive_stock(receive(1)).await.unwrap();
     assert_eq!(cluster.node(2).received().len(), 1);
 
     cluster.script(2, |_| refuse(Kind::OutcomeUnknown));
     let request = terminal.request_within(Duration::from_millis(500), receive(1));
-    let status = terminal.client.receive_stock(request).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::OutcomeUnknown));
+    let answer = terminal.client.receive_stock(request).await;
+    let status = answer.refused(ErrorReason::OutcomeUnknown);
     let named = metadata_of(&status, METADATA_REQUEST_ID);
     assert_eq!(named.as_deref(), Some(REQUEST_ID));
 }
 
 #[tokio::test]
 async fn refusals_of_the_shard_are_reported() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.stock().await;
+    let (cluster, terminal) = TestCluster::with_stock().await;
     let cases = [
         (
             Reply::Outcome(Outcome::Stock(StockOutcome::SiteUnknown)),
@@ -220,33 +185,20 @@ async fn refusals_of_the_shard_are_reported() {
     ];
     for (reply, reason) in cases {
         cluster.script(1, move |_| reply.clone());
-        let request = terminal.request(receive(1));
-        let status = terminal.client.receive_stock(request).await.unwrap_err();
-        assert_eq!(reason_of(&status), Some(reason));
+        terminal.receive_stock(receive(1)).await.refused(reason);
     }
 
     // The shard does not know the site.
     cluster.script(1, succeed);
-    let request = terminal.request(GetStockRequest {});
-    let status = terminal.client.get_stock(request).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::UnknownSite));
+    let answer = terminal.get_stock(GetStockRequest {}).await;
+    answer.refused(ErrorReason::UnknownSite);
 }
 
 fn sale(number: u8, kind: SaleKind) -> ListedSale {
     ListedSale {
         request_id: RequestId::from_bytes([number; 16]).unwrap(),
         sold_at_ms: MIDNIGHT_MS + i64::from(number),
-        sale: SiteSale {
-            program: ProgramId::parse("mask").unwrap(),
-            product: product(),
-            quantity: 2,
-            kind,
-            over_by: 0,
-            voided_at_ms: None,
-            granted: None,
-            line: None,
-            flag: None,
-        },
+        sale: site_sale(kind, 2, 0),
         awaits_confirmation: false,
     }
 }
@@ -256,13 +208,10 @@ fn open_shop(received: &Received) -> Reply {
     match received.query() {
         Some(Query::Stock { .. }) => Reply::Answer(Answer::Stock(StockAnswer {
             site: Some(SiteState {
-                profile: site(),
                 suspended: true,
-                revoked_keys: Vec::new(),
                 notice: "closed at 18:00".into(),
-                updated_at_ms: 0,
                 products: vec![(product(), stock())],
-                closed: false,
+                ..site_state()
             }),
             now_ms: NOON_MS,
         })),
@@ -281,16 +230,9 @@ fn open_shop(received: &Received) -> Reply {
 
 #[tokio::test]
 async fn a_site_reads_its_stock() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.stock().await;
+    let (cluster, terminal) = TestCluster::with_stock().await;
     cluster.script(1, open_shop);
-    let request = terminal.request(GetStockRequest {});
-    let stock = terminal
-        .client
-        .get_stock(request)
-        .await
-        .unwrap()
-        .into_inner();
+    let stock = terminal.get_stock(GetStockRequest {}).await.unwrap();
     assert_eq!((&*stock.site_code, &*stock.site_type), (SITE, "01"));
     assert!(stock.suspended);
     assert_eq!(stock.notice, "closed at 18:00");
@@ -299,31 +241,24 @@ async fn a_site_reads_its_stock() {
 
 #[tokio::test]
 async fn sales_of_a_day_are_streamed_page_by_page() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.stock().await;
+    let (cluster, terminal) = TestCluster::with_stock().await;
     cluster.script(1, open_shop);
+    let sales_of = |date: &str| {
+        let (date, program) = (date.into(), String::new());
+        terminal.list_site_sales(ListSiteSalesRequest { date, program })
+    };
     for (date, from_ms) in [
         ("", MIDNIGHT_MS),
         ("2020-03-11", MIDNIGHT_MS),
         ("2020-03-10", MIDNIGHT_MS - DAY_MS),
     ] {
-        let list = ListSiteSalesRequest {
-            date: date.into(),
-            program: String::new(),
-        };
-        let request = terminal.request(list);
-        let answers = terminal.client.list_site_sales(request).await.unwrap();
-        let mut answers = answers.into_inner();
+        let mut answers = sales_of(date).await.unwrap();
         let mut kinds = Vec::new();
         while let Some(page) = answers.message().await.unwrap() {
             kinds.extend(page.sales.iter().map(|sale| sale.kind()));
         }
-        let expected = [
-            v1::SaleKind::Paper,
-            v1::SaleKind::Online,
-            v1::SaleKind::Paper,
-        ];
-        assert_eq!(kinds, expected);
+        use v1::SaleKind::{Online, Paper};
+        assert_eq!(kinds, [Paper, Online, Paper]);
         let received = cluster.node(1).received();
         let Some(Query::SiteSales { sold, page, .. }) = received.last().unwrap().query() else {
             panic!("not a query for sales: {received:?}");
@@ -335,22 +270,14 @@ async fn sales_of_a_day_are_streamed_page_by_page() {
         assert_eq!((*sold, page.rows_max), (day, 500), "{date}");
     }
     for date in ["2020-03-09", "2020-03-12", "today"] {
-        let list = ListSiteSalesRequest {
-            date: date.into(),
-            program: String::new(),
-        };
-        let request = terminal.request(list);
-        let status = terminal.client.list_site_sales(request).await.unwrap_err();
-        assert_eq!(reason_of(&status), Some(ErrorReason::InvalidField));
-        let named = metadata_of(&status, METADATA_FIELD);
-        assert_eq!(named.as_deref(), Some("date"));
+        let status = sales_of(date).await.unwrap_err();
+        assert_field(&status, ErrorReason::InvalidField, "date");
     }
 }
 
 #[tokio::test]
 async fn a_list_that_cannot_be_completed_ends_with_an_error() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.stock().await;
+    let (cluster, mut terminal) = TestCluster::with_stock().await;
     cluster.script(1, |received| match received.query() {
         Some(Query::SiteSales { page, .. }) if !page.after.is_empty() => Reply::Silence,
         _ => open_shop(received),

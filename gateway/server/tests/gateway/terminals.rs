@@ -2,40 +2,38 @@
 
 use std::time::Duration;
 
-use bytes::Bytes;
 use ed25519_dalek::SigningKey;
 use quorate_link::certs::CertificateAuthority;
 use quorate_proto::{
     command::{CommandBody, RecordSale},
     ids::SiteType,
-    outcome::{Outcome, RecordOutcome},
-    status::{ErrorReason, METADATA_FIELD, metadata_of, reason_of},
+    status::ErrorReason,
     time::timestamp,
     v1::{
-        Decision, GetChallengeRequest, ListSalesRequest, OpenSessionRequest, RecordRequest,
-        VoidRequest, Warning, ration_client::RationClient, sessions_client::SessionsClient,
+        Decision, OpenSessionRequest, RecordRequest, VoidRequest, Warning,
+        sessions_client::SessionsClient,
     },
 };
-use tonic::{Code, Status, metadata::AsciiMetadataKey};
-use tonic_health::{
-    ServingStatus,
-    pb::{HealthCheckRequest, health_client::HealthClient},
+use tonic::{Code, metadata::AsciiMetadataKey};
+use tonic_health::pb::{
+    HealthCheckRequest, health_check_response::ServingStatus, health_client::HealthClient,
+};
+use tonic_reflection::pb::v1::{
+    ServerReflectionRequest, server_reflection_client::ServerReflectionClient,
+    server_reflection_request::MessageRequest, server_reflection_response::MessageResponse,
 };
 
 use crate::support::{
-    CITIZEN, DEVICE, REQUEST_ID, SITE, Terminal, TestCluster, challenge, check, citizen,
-    device_key, gateway_config,
-    node::{Reply, succeed},
-    open_session, record, with_authorization,
+    REQUEST_ID, Refused as _, SITE, TestCluster, assert_field, challenge, check, device_at,
+    device_key, gateway_config, id, list_sales, node::repeat, open_session, record, sale_to, void,
+    with_authorization,
 };
 
 #[tokio::test]
 async fn terminals_sell_check_void_and_list() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.ration().await;
+    let (cluster, terminal) = TestCluster::with_terminal().await;
 
-    let request = terminal.request(record(REQUEST_ID));
-    let response = terminal.client.record(request).await.unwrap().into_inner();
+    let response = terminal.sell().await.unwrap();
     assert_eq!(response.request_id, REQUEST_ID);
     let verdict = response.verdict.unwrap();
     assert_eq!(verdict.decision(), Decision::Granted);
@@ -61,59 +59,30 @@ async fn terminals_sell_check_void_and_list() {
     assert_eq!(sale.site.site_type, SiteType::PHARMACY);
     assert_eq!(sale.claims.birth_year, Some(1990));
 
-    let request = terminal.request(check());
-    let response = terminal.client.check(request).await.unwrap().into_inner();
+    let response = terminal.check(check()).await.unwrap();
     assert_eq!(response.verdict.unwrap().remaining, 2);
 
-    let void = VoidRequest {
-        request_id: "0190f3a2-7c1b-7d4e-8f00-1234567890ac".into(),
-        citizen: citizen(CITIZEN),
-        program: "mask".into(),
-        sale_request_id: REQUEST_ID.into(),
-        sealed_citizen: None,
-    };
-    let request = terminal.request(void);
-    let response = terminal.client.void(request).await.unwrap().into_inner();
+    let response = terminal.void(void()).await.unwrap();
     assert!(response.voided);
 
-    let list = ListSalesRequest {
-        citizen: citizen(CITIZEN),
-        program: "mask".into(),
-        for_paper_list: false,
-    };
-    let request = terminal.request(list);
-    let response = terminal.client.list_sales(request).await.unwrap();
-    assert!(response.into_inner().purchases.is_empty());
+    let response = terminal.list_sales(list_sales(false)).await.unwrap();
+    assert!(response.purchases.is_empty());
 }
 
 #[tokio::test]
 async fn a_late_retry_says_that_the_sale_was_undone() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.ration().await;
-    cluster.script(1, |received| match succeed(received) {
-        Reply::Outcome(Outcome::Record(record)) => Reply::Outcome(Outcome::Record(RecordOutcome {
-            repeated: true,
-            undone_at_ms: Some(9_000),
-            ..record
-        })),
-        other => other,
-    });
-    let request = terminal.request(record(REQUEST_ID));
-    let response = terminal.client.record(request).await.unwrap().into_inner();
+    let (cluster, terminal) = TestCluster::with_terminal().await;
+    cluster.script(1, |received| repeat(received, Some(9_000)));
+    let response = terminal.sell().await.unwrap();
     assert!(response.repeated_answer && !response.is_granted());
     assert_eq!(response.undone_at, Some(timestamp(9_000)));
 }
 
 #[tokio::test]
 async fn a_wrong_korean_check_digit_is_a_warning() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.ration().await;
-    let misread = RecordRequest {
-        citizen: citizen("900101-1234567"),
-        ..record(REQUEST_ID)
-    };
-    let request = terminal.request(misread);
-    let response = terminal.client.record(request).await.unwrap().into_inner();
+    let (_cluster, terminal) = TestCluster::with_terminal().await;
+    let misread = sale_to("KR-RRN", "900101-1234567");
+    let response = terminal.record(misread).await.unwrap();
     let verdict = response.verdict.unwrap();
     assert_eq!(verdict.decision(), Decision::Granted);
     let warnings: Vec<_> = verdict.warnings().collect();
@@ -122,70 +91,26 @@ async fn a_wrong_korean_check_digit_is_a_warning() {
 
 #[tokio::test]
 async fn a_wrong_taiwanese_check_digit_buys_nothing_but_its_sales_can_be_voided() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.ration().await;
-    let taiwanese = |number: &str| {
-        Some(quorate_proto::v1::CitizenId {
-            scheme: "TW-NID".into(),
-            number: number.into(),
-        })
-    };
-    let sale = |number| RecordRequest {
-        citizen: taiwanese(number),
-        ..record(REQUEST_ID)
-    };
-    let request = terminal.request(sale("A123456780"));
-    let refused = terminal.client.record(request).await.unwrap_err();
-    assert_eq!(reason_of(&refused), Some(ErrorReason::InvalidCitizenId));
-    let request = terminal.request(sale("A123456789"));
-    terminal.client.record(request).await.unwrap();
+    let (_cluster, terminal) = TestCluster::with_terminal().await;
+    let sale = |number| sale_to("TW-NID", number);
+    let answer = terminal.record(sale("A123456780")).await;
+    answer.refused(ErrorReason::InvalidCitizenId);
+    terminal.record(sale("A123456789")).await.unwrap();
 
-    let request = terminal.request(VoidRequest {
-        request_id: "0190f3a2-7c1b-7d4e-8f00-1234567890ac".into(),
-        citizen: taiwanese("A123456780"),
-        program: "mask".into(),
-        sale_request_id: REQUEST_ID.into(),
-        sealed_citizen: None,
-    });
-    assert!(
-        terminal
-            .client
-            .void(request)
-            .await
-            .unwrap()
-            .into_inner()
-            .voided
-    );
+    let void = VoidRequest {
+        citizen: Some(id("TW-NID", "A123456780")),
+        ..void()
+    };
+    assert!(terminal.void(void).await.unwrap().voided);
 }
 
 #[tokio::test]
 async fn invalid_input_is_reported_with_reason_and_field() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.ration().await;
+    let (cluster, terminal) = TestCluster::with_terminal().await;
     type Change = fn(&mut RecordRequest);
     use ErrorReason as R;
-    let cases: [(Change, R, &str); 14] = [
+    let cases: [(Change, R, &str); 10] = [
         (|r| r.citizen = None, R::InvalidCitizenId, "citizen"),
-        (
-            |r| r.citizen = citizen("90010112"),
-            R::InvalidCitizenId,
-            "citizen.number",
-        ),
-        (
-            |r| r.citizen = citizen("9001011234a68"),
-            R::InvalidCitizenId,
-            "citizen.number",
-        ),
-        (
-            |r| r.citizen = citizen("900230-1234567"),
-            R::InvalidCitizenId,
-            "citizen.number",
-        ),
-        (
-            |r| r.citizen = citizen("990101-3234567"),
-            R::InvalidCitizenId,
-            "citizen.number",
-        ),
         (
             |r| r.citizen.as_mut().unwrap().scheme = "XX".into(),
             R::InvalidCitizenId,
@@ -215,53 +140,53 @@ async fn invalid_input_is_reported_with_reason_and_field() {
         (|r| r.program = "Mask".into(), R::UnknownProgram, "program"),
         (|r| r.program = "m".repeat(33), R::UnknownProgram, "program"),
     ];
+    for number in [
+        "90010112",
+        "9001011234a68",
+        "900230-1234567",
+        "990101-3234567",
+    ] {
+        let message = sale_to("KR-RRN", number);
+        let status = terminal.record(message).await.unwrap_err();
+        assert_field(&status, R::InvalidCitizenId, "citizen.number");
+    }
     for (change, reason, field) in cases {
         let mut message = record(REQUEST_ID);
         change(&mut message);
-        let request = terminal.request(message);
-        let status = terminal.client.record(request).await.unwrap_err();
-        assert_eq!(reason_of(&status), Some(reason), "{status:?}");
-        let named = metadata_of(&status, METADATA_FIELD);
-        assert_eq!(named.as_deref(), Some(field), "{status:?}");
+        let status = terminal.record(message).await.unwrap_err();
+        assert_field(&status, reason, field);
     }
     assert!(cluster.node(1).received().is_empty());
 }
 
 #[tokio::test]
 async fn a_message_that_is_too_large_is_refused_with_a_reason() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.ration().await;
+    let (_cluster, terminal) = TestCluster::with_terminal().await;
     let large = RecordRequest {
         program: "m".repeat(65 << 10),
         ..record(REQUEST_ID)
     };
-    let request = terminal.request(large);
-    let status = terminal.client.record(request).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::MessageTooLarge));
+    let answer = terminal.record(large).await;
+    let status = answer.refused(ErrorReason::MessageTooLarge);
     assert_eq!(status.code(), Code::ResourceExhausted);
 }
 
 #[tokio::test]
 async fn sales_need_a_session_token_of_this_cluster() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.ration().await;
-    let status = terminal
-        .client
-        .record(record(REQUEST_ID))
-        .await
-        .unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::SessionMissing));
+    let (cluster, mut terminal) = TestCluster::with_terminal().await;
+    let answer = terminal.client.record(record(REQUEST_ID)).await;
+    answer.refused(ErrorReason::SessionMissing);
     for header in ["Basic abc", "Bearer"] {
         let request = with_authorization(record(REQUEST_ID), header);
-        let status = terminal.client.record(request).await.unwrap_err();
-        assert_eq!(reason_of(&status), Some(ErrorReason::SessionMissing));
+        let answer = terminal.client.record(request).await;
+        answer.refused(ErrorReason::SessionMissing);
     }
     let mut forged = terminal.token.clone();
     forged.replace_range(20..21, if &forged[20..21] == "A" { "B" } else { "A" });
     for token in [&*forged, "v4.local.AAAA", "garbage"] {
         let request = with_authorization(record(REQUEST_ID), &format!("Bearer {token}"));
-        let status = terminal.client.record(request).await.unwrap_err();
-        assert_eq!(reason_of(&status), Some(ErrorReason::SessionInvalid));
+        let answer = terminal.client.record(request).await;
+        answer.refused(ErrorReason::SessionInvalid);
     }
     assert!(cluster.node(1).received().is_empty());
 }
@@ -278,12 +203,9 @@ async fn a_login_reads_one_device_key_and_writes_nothing() {
 
 #[tokio::test]
 async fn a_session_outlives_its_connection_and_its_gateway() {
-    let mut cluster = TestCluster::start().await;
-    let Terminal { token, .. } = cluster.ration().await;
+    let (mut cluster, token) = TestCluster::with_token().await;
     let sell = async |cluster: &TestCluster| {
-        let mut client = RationClient::new(cluster.channel().await);
-        let request = with_authorization(record(REQUEST_ID), &format!("Bearer {token}"));
-        client.record(request).await.unwrap();
+        cluster.resume(&token).await.sell().await.unwrap();
     };
     sell(&cluster).await;
     sell(&cluster).await;
@@ -305,43 +227,21 @@ async fn only_the_devices_own_key_opens_a_session() {
     );
 
     let other_key = SigningKey::from_bytes(&[6; 32]);
-    let cases: [(OpenSessionRequest, ErrorReason); 5] = [
-        (
-            open_session(good.challenge.clone(), &other_key),
-            ErrorReason::UnknownDevice,
-        ),
-        (
-            OpenSessionRequest {
-                signature: Bytes::new(),
-                ..good.clone()
-            },
-            ErrorReason::UnknownDevice,
-        ),
-        (
-            OpenSessionRequest {
-                device_id: "till-2".into(),
-                ..good.clone()
-            },
-            ErrorReason::InvalidField,
-        ),
-        (
-            OpenSessionRequest {
-                site_code: "B".into(),
-                ..good.clone()
-            },
-            ErrorReason::InvalidField,
-        ),
-        (
-            OpenSessionRequest {
-                challenge: Bytes::from_static(b"garbage"),
-                ..good
-            },
-            ErrorReason::InvalidField,
-        ),
+    let forged = open_session(good.challenge.clone(), &other_key);
+    let answer = sessions.open_session(forged).await;
+    answer.refused(ErrorReason::UnknownDevice);
+    type Change = fn(&mut OpenSessionRequest);
+    use ErrorReason::{InvalidField, UnknownDevice};
+    let cases: [(Change, ErrorReason); 4] = [
+        (|login| login.signature.clear(), UnknownDevice),
+        (|login| login.device_id = "till-2".into(), InvalidField),
+        (|login| login.site_code = "B".into(), InvalidField),
+        (|login| login.challenge = "garbage".into(), InvalidField),
     ];
-    for (request, reason) in cases {
-        let status = sessions.open_session(request).await.unwrap_err();
-        assert_eq!(reason_of(&status), Some(reason), "{status:?}");
+    for (change, reason) in cases {
+        let mut login = good.clone();
+        change(&mut login);
+        sessions.open_session(login).await.refused(reason);
     }
 }
 
@@ -372,8 +272,8 @@ fn connections_fit_into_the_limit_of_open_files() {
     );
     for limit in [needed - 1, 20_000, 1024] {
         config.fit_open_files(limit);
-        assert!(config.open_files() <= limit, "{config:?}");
-        assert!(config.open_files() > limit - 3, "{config:?}");
+        assert!(config.open_files() <= limit, "{limit}");
+        assert!(config.open_files() > limit - 3, "{limit}");
     }
     config.fit_open_files(0);
     assert_eq!(config.connections_max, 1);
@@ -383,61 +283,48 @@ fn connections_fit_into_the_limit_of_open_files() {
 async fn an_unknown_site_cannot_log_in() {
     let cluster = TestCluster::start().await;
     let mut sessions = SessionsClient::new(cluster.channel().await);
-    let request = GetChallengeRequest {
-        site_code: "B".into(),
-        device_id: DEVICE.into(),
-    };
-    let response = sessions.get_challenge(request).await.unwrap();
+    let response = sessions.get_challenge(device_at("B")).await.unwrap();
     let request = OpenSessionRequest {
         site_code: "B".into(),
         ..open_session(response.into_inner().challenge, &device_key())
     };
-    let status = sessions.open_session(request).await.unwrap_err();
-    assert_eq!(reason_of(&status), Some(ErrorReason::UnknownSite));
+    let answer = sessions.open_session(request).await;
+    answer.refused(ErrorReason::UnknownSite);
 }
 
-async fn health(cluster: &TestCluster) -> Result<ServingStatus, Status> {
+async fn health(cluster: &TestCluster) -> ServingStatus {
     let mut health = HealthClient::new(cluster.channel().await);
     let request = HealthCheckRequest {
         service: "quorate.v1.Ration".into(),
     };
-    let response = health.check(request).await?.into_inner();
-    Ok(match response.status {
-        1 => ServingStatus::Serving,
-        2 => ServingStatus::NotServing,
-        _ => ServingStatus::Unknown,
-    })
+    health.check(request).await.unwrap().get_ref().status()
 }
 
 #[tokio::test]
 async fn health_is_serving_once_every_shard_has_a_leader() {
     let cluster = TestCluster::start_leaderless().await;
-    assert_eq!(health(&cluster).await.unwrap(), ServingStatus::NotServing);
+    assert_eq!(health(&cluster).await, ServingStatus::NotServing);
     cluster.elect(2, 1);
-    let is_serving = async || health(&cluster).await.unwrap() == ServingStatus::Serving;
+    let is_serving = async || health(&cluster).await == ServingStatus::Serving;
     cluster.until("a healthy gateway", is_serving).await;
+}
+
+async fn reflect(cluster: &TestCluster, wanted: MessageRequest) -> MessageResponse {
+    let mut client = ServerReflectionClient::new(cluster.channel().await);
+    let requests = futures_util::stream::iter([ServerReflectionRequest {
+        host: String::new(),
+        message_request: Some(wanted),
+    }]);
+    let answers = client.server_reflection_info(requests).await.unwrap();
+    let answer = answers.into_inner().message().await.unwrap().unwrap();
+    answer.message_response.unwrap()
 }
 
 #[tokio::test]
 async fn reflection_lists_exactly_the_public_services() {
-    use tonic_reflection::pb::v1::{
-        ServerReflectionRequest, server_reflection_client::ServerReflectionClient,
-        server_reflection_request::MessageRequest, server_reflection_response::MessageResponse,
-    };
     let cluster = TestCluster::start().await;
-    let mut client = ServerReflectionClient::new(cluster.channel().await);
-    let request = ServerReflectionRequest {
-        host: String::new(),
-        message_request: Some(MessageRequest::ListServices(String::new())),
-    };
-    let requests = futures_util::stream::iter([request]);
-    let mut answers = client
-        .server_reflection_info(requests)
-        .await
-        .unwrap()
-        .into_inner();
-    let answer = answers.message().await.unwrap().unwrap();
-    let Some(MessageResponse::ListServicesResponse(list)) = answer.message_response else {
+    let answer = reflect(&cluster, MessageRequest::ListServices(String::new())).await;
+    let MessageResponse::ListServicesResponse(list) = answer else {
         panic!("not a list: {answer:?}");
     };
     let mut names: Vec<_> = list.service.into_iter().map(|s| s.name).collect();
@@ -459,36 +346,22 @@ async fn reflection_lists_exactly_the_public_services() {
 /// Without them, tools such as grpcurl print the reason of an error as base64.
 #[tokio::test]
 async fn reflection_describes_the_details_of_errors() {
-    use tonic_reflection::pb::v1::{
-        ServerReflectionRequest, server_reflection_client::ServerReflectionClient,
-        server_reflection_request::MessageRequest, server_reflection_response::MessageResponse,
-    };
     let cluster = TestCluster::start().await;
-    let mut client = ServerReflectionClient::new(cluster.channel().await);
     for wanted in [
         MessageRequest::FileContainingSymbol("google.rpc.ErrorInfo".to_owned()),
         MessageRequest::FileContainingSymbol("google.rpc.RetryInfo".to_owned()),
         MessageRequest::FileByFilename("google/protobuf/duration.proto".to_owned()),
     ] {
-        let requests = futures_util::stream::iter([ServerReflectionRequest {
-            host: String::new(),
-            message_request: Some(wanted.clone()),
-        }]);
-        let answers = client.server_reflection_info(requests).await.unwrap();
-        let answer = answers.into_inner().message().await.unwrap().unwrap();
-        let found = answer.message_response;
-        assert!(
-            matches!(found, Some(MessageResponse::FileDescriptorResponse(_))),
-            "{wanted:?}: {found:?}"
-        );
+        let found = reflect(&cluster, wanted.clone()).await;
+        let is_file = matches!(found, MessageResponse::FileDescriptorResponse(_));
+        assert!(is_file, "{wanted:?}: {found:?}");
     }
 }
 
 /// Each takes a hundred times its size in memory, before anybody has logged in.
 #[tokio::test]
 async fn a_request_with_hundreds_of_headers_is_refused() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.ration().await;
+    let (cluster, mut terminal) = TestCluster::with_terminal().await;
     let mut request = terminal.request(record(REQUEST_ID));
     for number in 0..470 {
         let name = format!("x{number}");
@@ -497,34 +370,26 @@ async fn a_request_with_hundreds_of_headers_is_refused() {
     }
     assert!(terminal.client.record(request).await.is_err());
     assert!(cluster.node(1).commands().is_empty());
-    let usual = terminal.request(record(REQUEST_ID));
-    terminal.client.record(usual).await.unwrap();
+    terminal.sell().await.unwrap();
 }
 
 #[tokio::test]
 async fn compression_and_large_metadata_are_rejected_with_a_reason() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.ration().await;
+    let (cluster, mut terminal) = TestCluster::with_terminal().await;
     let mut record_with = async |name: &'static str, value: &str| {
         let mut request = terminal.request(record(REQUEST_ID));
         request.metadata_mut().insert(name, value.parse().unwrap());
         terminal.client.record(request).await
     };
     let compressed = record_with("grpc-encoding", "gzip").await.unwrap_err();
-    assert_eq!(reason_of(&compressed), Some(ErrorReason::InvalidField));
-    assert_eq!(
-        metadata_of(&compressed, METADATA_FIELD).unwrap(),
-        "grpc-encoding"
-    );
+    assert_field(&compressed, ErrorReason::InvalidField, "grpc-encoding");
     assert_eq!(
         compressed.metadata().get("grpc-accept-encoding").unwrap(),
         "identity"
     );
     for bytes in [4 << 10, 15 << 10] {
-        let large = record_with("baggage", &"a".repeat(bytes))
-            .await
-            .unwrap_err();
-        assert_eq!(reason_of(&large), Some(ErrorReason::MessageTooLarge));
+        let answer = record_with("baggage", &"a".repeat(bytes)).await;
+        let large = answer.refused(ErrorReason::MessageTooLarge);
         assert!(large.message().contains("metadata"), "{large}");
     }
     assert!(cluster.node(1).commands().is_empty());
@@ -558,18 +423,14 @@ async fn reflection_serves_the_older_version_too() {
 
 #[tokio::test]
 async fn calls_in_progress_finish_when_the_gateway_stops() {
-    let cluster = TestCluster::start().await;
-    let mut terminal = cluster.ration().await;
+    let (cluster, terminal) = TestCluster::with_terminal().await;
     cluster.node(1).delay_replies(Duration::from_millis(200));
-    let request = terminal.request(record(REQUEST_ID));
-    let mut client = terminal.client.clone();
     let stop = async {
         cluster.node(1).await_command().await;
         cluster.stop().await
     };
-    let (response, stopped) = tokio::join!(client.record(request), stop);
+    let (response, stopped) = tokio::join!(terminal.sell(), stop);
     response.unwrap();
     stopped.unwrap();
-    let request = terminal.request_within(Duration::from_secs(1), record(REQUEST_ID));
-    assert!(terminal.client.record(request).await.is_err());
+    assert!(terminal.sell_within(Duration::from_secs(1)).await.is_err());
 }

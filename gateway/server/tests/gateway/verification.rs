@@ -11,13 +11,13 @@ use quorate_proto::{
     counts::{SoldUnits, StockAudit},
     ids::SiteCode,
     ring::even_split,
-    status::{ErrorReason, reason_of},
+    status::ErrorReason,
 };
 use tonic::Status;
 
 use crate::{
     operators::agree,
-    support::{TestCluster, node::product},
+    support::{Refused as _, TestCluster, node::product},
 };
 
 /// What a caller has when the stream ends.
@@ -118,8 +118,8 @@ async fn a_saved_state_that_lacks_a_part_or_is_malformed_is_refused() {
         lacking.remove(place);
         cut[place].truncate(2);
         for bad in [lacking, cut] {
-            let status = follow(&cluster, &bad).await.unwrap_err();
-            assert_eq!(reason_of(&status), Some(ErrorReason::InvalidField));
+            let answer = follow(&cluster, &bad).await;
+            answer.refused(ErrorReason::InvalidField);
         }
     }
 }

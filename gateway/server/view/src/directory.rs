@@ -281,6 +281,18 @@ impl Directory {
         let _ = receiver.wait_for(|state| state.revision > seen.0).await;
     }
 
+    /// Waits until `holds` is true. It is asked again after every change of the directory.
+    pub async fn wait_until(&self, holds: impl Fn() -> bool) {
+        loop {
+            // Read first, so that a change during the question ends the wait below.
+            let seen = self.revision();
+            if holds() {
+                return;
+            }
+            self.changed_since(seen).await;
+        }
+    }
+
     /// Runs work that depends on the ranges of the shards, and starts it again if shards are split or merged meanwhile.
     pub async fn between_splits<F: Future>(
         &self,
@@ -432,7 +444,7 @@ mod tests {
         for (cluster_version, is_trial, is_production) in [
             (known, false, true),
             (known, true, false),
-            (Feature::Merges.since(), false, false),
+            (crate::versions::OLDEST, false, false),
         ] {
             let view = ClusterView {
                 cluster_version,

@@ -136,7 +136,7 @@ impl Snapshot {
             revoked_keys: RwLock::default(),
             feeds: RwLock::default(),
             showing: RwLock::new(Arc::new(showing)),
-            listing: Listing::new(),
+            listing: Listing::default(),
         }
     }
 

@@ -42,10 +42,6 @@ impl<O: Online> PointOfSale<O> {
 }
 
 fn banned(reason: ErrorReason, message: &str) -> SellError {
-    let rejection = Rejection {
-        reason: Some(reason),
-        message: message.to_owned(),
-        field: None,
-    };
+    let rejection = Rejection::new(reason, message);
     SellError::Refused(WriteError::Session(SessionError::Rejected(rejection)))
 }

@@ -2,13 +2,13 @@
 
 use std::time::Duration;
 
-use quorate_client::{Order, ReadError, SaleLine, SessionError, new_request_id};
+use quorate_client::{Order, SaleLine, new_request_id};
 use quorate_proto::{ids::RequestId, status::ErrorReason, time::unix_ms, v1::RecordResponse};
 
 use super::{PointOfSale, SellError, conflict};
 use crate::{
-    hand_in::Round, history, journal::Journal, memory::Memory, online::Online, rules::Objection,
-    slips::Slips, visit::Visit,
+    clock::LedgerTime, hand_in::Round, history, journal::Journal, memory::Memory, online::Online,
+    rules::Objection, slips::Slips, visit::Visit,
 };
 
 const OTHER_SALE: &str = "this request id belongs to another sale";
@@ -113,7 +113,7 @@ impl<O: Online> PointOfSale<O> {
         if self.journal.lock().slips().all_waiting() == 0 {
             return Ok(None);
         }
-        let waiting = self.recall(order, |it| it.waiting());
+        let waiting = self.recall(order, |_, customer| customer.waiting());
         let is_repeated = self.journal.lock().slips().visit(request_id).is_some();
         if waiting.is_empty() || is_repeated {
             return Ok(None);
@@ -126,7 +126,9 @@ impl<O: Online> PointOfSale<O> {
             patience: time / 2,
         };
         round.run(|| {}).await;
-        if order.override_stored_rule || !self.recall(order, |it| it.has_uncounted_slip()) {
+        if order.override_stored_rule
+            || !self.recall(order, |_, customer| customer.has_uncounted_slip())
+        {
             return Ok(None);
         }
         // Its pump may still run, or the gateway takes no uploads now. So the ledger says what is left, and the terminal subtracts.
@@ -142,17 +144,16 @@ impl<O: Online> PointOfSale<O> {
                 let (id, by) = (new_request_id(&self.env), self.online.identity());
                 self.journal
                     .lock()
-                    .note_verdict(id, order, &verdict, &[], by);
+                    .note_verdict(id, order, &verdict, false, by);
                 SaleLine::of_answer(&verdict.lines)
             }
-            Err(
-                ReadError::Unavailable(outage)
-                | ReadError::Session(SessionError::Unavailable(outage)),
-            ) if outage.reason != Some(ErrorReason::TooManyLookups) => {
-                self.note_unavailable(&outage);
-                return Ok(Some(outage.to_string()));
-            }
-            Err(_) => Vec::new(),
+            Err(error) => match error.outage() {
+                Some(outage) if outage.reason != Some(ErrorReason::TooManyLookups) => {
+                    self.note_unavailable(outage);
+                    return Ok(Some(outage.to_string()));
+                }
+                _ => Vec::new(),
+            },
         };
         self.subtract_slips(order, &offered)
     }
@@ -164,9 +165,10 @@ impl<O: Online> PointOfSale<O> {
         offered: &[SaleLine],
     ) -> Result<Option<String>, SellError> {
         const CAUSE: &str = "an earlier sale to this customer is not in the ledger yet";
-        let journal = self.journal.lock();
-        let (slips, by) = (journal.slips(), self.online.identity());
-        let decision = slips.decide(order, None, by, slips.ledger_time_ms(self.env.unix_ms()));
+        let decision = self.recall(order, |slips, customer| {
+            let now_ms = slips.ledger_time_ms(self.env.unix_ms());
+            slips.decide(order, customer, LedgerTime::of(now_ms))
+        });
         let mut objections = decision.review.objections;
         objections.retain(|it| matches!(it, Objection::AlreadyVisited | Objection::OverAmount(_)));
         if !objections.is_empty() {
@@ -178,15 +180,13 @@ impl<O: Online> PointOfSale<O> {
         Ok(is_lowered.then(|| CAUSE.to_owned()))
     }
 
-    fn recall<T>(&self, order: &Order, read: impl FnOnce(Memory<'_>) -> T) -> T {
-        let (journal, sale) = (self.journal.lock(), &order.sale);
-        read(Memory::of(
-            journal.slips(),
-            sale.program,
-            &sale.citizen,
-            None,
-            self.online.identity(),
-        ))
+    fn recall<T>(&self, order: &Order, read: impl FnOnce(&Slips, &Memory<'_>) -> T) -> T {
+        let (journal, sale, by) = (self.journal.lock(), &order.sale, self.online.identity());
+        let slips = journal.slips();
+        read(
+            slips,
+            &Memory::of(slips, sale.program, &sale.citizen, None, by),
+        )
     }
 
     /// The ledger tells request ids apart for each customer, and so does this.

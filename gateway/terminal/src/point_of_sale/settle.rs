@@ -8,8 +8,14 @@
 //!
 //! [`Settlement::needs_slip`] decides between the last two, here and when a `Settle` that has waited is refused.
 
+#![expect(
+    clippy::redundant_field_names,
+    reason = "`derive_more::Constructor` writes them"
+)]
+
 use std::time::Duration;
 
+use derive_more::Constructor;
 use quorate_client::{NationalId, Rejection, SaleLine, SessionError, WriteError};
 use quorate_proto::{
     ids::{ProgramId, RequestId},
@@ -18,7 +24,7 @@ use quorate_proto::{
     v1::{SealedCitizen, SettleRefusal, SettleRequest, SettleResponse},
 };
 
-use super::{PointOfSale, SellError, no_answer, refused};
+use super::{PointOfSale, SellError, conflict, no_answer, refused};
 use crate::{
     goods,
     hand_in::Round,
@@ -30,7 +36,7 @@ use crate::{
 };
 
 /// What was handed over of a sale.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Constructor)]
 #[non_exhaustive]
 pub struct HandedOver {
     /// The request that made the sale.
@@ -44,22 +50,6 @@ pub struct HandedOver {
 }
 
 impl HandedOver {
-    /// See the fields.
-    #[must_use]
-    pub const fn new(
-        sale: RequestId,
-        program: ProgramId,
-        citizen: Option<NationalId>,
-        lines: Vec<SaleLine>,
-    ) -> Self {
-        Self {
-            sale,
-            program,
-            citizen,
-            lines,
-        }
-    }
-
     fn is_nothing(&self) -> bool {
         self.lines.iter().all(|line| line.quantity == Amount::ZERO)
     }
@@ -96,7 +86,7 @@ impl<O: Online> PointOfSale<O> {
     ) -> Result<Settling, SellError> {
         if request_id == handed.sale {
             let message = "a settlement needs a request id of its own";
-            return Err(wrong(ErrorReason::RequestIdConflict, message));
+            return Err(conflict(message));
         }
         let (handed, is_stored) = {
             let mut journal = self.journal.lock();
@@ -170,10 +160,7 @@ impl<O: Online> PointOfSale<O> {
         let (slips, sale) = (journal.slips(), handed.sale);
         if let Some(earlier) = slips.settlement(sale).filter(|it| !it.is_refused()) {
             if earlier.lines() != handed.lines {
-                return Err(wrong(
-                    ErrorReason::RequestIdConflict,
-                    SettleRefusal::AlreadySettled.text(),
-                ));
+                return Err(conflict(SettleRefusal::AlreadySettled.text()));
             }
             return Ok(true);
         }
@@ -184,10 +171,7 @@ impl<O: Online> PointOfSale<O> {
             if handed.is_nothing() {
                 return Ok(true);
             }
-            return Err(wrong(
-                ErrorReason::RequestIdConflict,
-                SettleRefusal::AlreadyVoided.text(),
-            ));
+            return Err(conflict(SettleRefusal::AlreadyVoided.text()));
         }
         if !slips.is_held(sale, self.env.unix_ms()) {
             if slip.lines() == handed.lines {
@@ -413,9 +397,5 @@ fn state(slips: &Slips, sale: RequestId) -> Settling {
 }
 
 fn wrong(reason: ErrorReason, message: &str) -> SellError {
-    refused(Rejection {
-        reason: Some(reason),
-        message: message.to_owned(),
-        field: None,
-    })
+    refused(Rejection::new(reason, message))
 }

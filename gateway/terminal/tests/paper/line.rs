@@ -4,10 +4,7 @@ use std::time::Duration;
 
 use quorate_terminal::{PointOfSale, SharedJournal, limits::ONLINE_PATIENCE};
 
-use crate::{
-    PATIENCE, point_of_sale, run,
-    support::{Disk, Ledger, env, request_id, sale},
-};
+use crate::support::*;
 
 #[test]
 fn the_wait_follows_the_round_trip_also_after_a_restart() {
@@ -28,11 +25,7 @@ fn the_wait_follows_the_round_trip_also_after_a_restart() {
             ..Ledger::new()
         };
         run(point_of_sale(&ledger, &disk).sell(request_id(number), &sale(), patience)).unwrap();
-        assert_eq!(
-            *ledger.patience.lock().unwrap(),
-            [expected],
-            "sale {number}"
-        );
+        assert_eq!(*ledger.patience.lock(), [expected], "sale {number}");
     }
 }
 
@@ -42,11 +35,7 @@ fn another_program_sells_while_this_one_waits_and_both_keep_their_slips() {
     let path = directory.path().join("slips.journal");
     let open =
         || SharedJournal::open(&path).map(|it| PointOfSale::new(Ledger::new(), it, None, env()));
-    let sell = |shop: &PointOfSale<Ledger>, number| {
-        shop.sell_on_paper(request_id(number), &sale(), String::new(), false)
-            .unwrap()
-            .sequence
-    };
+    let sell = |shop: &Shop, number| write_slip(shop, number).unwrap().sequence;
     let first = open().unwrap();
     run(first.journal().released_while_waiting(async {
         assert_eq!(sell(&first, 1), 1);

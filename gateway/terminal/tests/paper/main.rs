@@ -12,52 +12,27 @@ mod rules;
 mod support;
 mod undo;
 
-use std::{
-    collections::BTreeSet,
-    sync::{
-        Arc,
-        atomic::{AtomicI64, Ordering},
-    },
-    time::Duration,
-};
+use std::collections::BTreeSet;
 
 use proptest::prelude::*;
-use quorate_client::{NationalId, Rejection, SaleRequest, SessionError, WriteError};
-use quorate_link::{BoxFuture, Clock, Env, SealingKey};
+use quorate_client::{
+    ErrorReason, NationalId, Order, Rejection, RequestId, SaleRequest, SessionError, WriteError,
+    new_request_id,
+};
 use quorate_proto::{
-    ids::RequestId,
-    status::ErrorReason,
     time::timestamp,
-    v1::{RecordResponse, SlipOutcome, SlipRejection, UploadSlipsResponse},
+    v1::{SlipOutcome, SlipRejection},
 };
-use quorate_terminal::{
-    Journal, Online, PointOfSale, SellError, SharedJournal, Sold, file::DiskFile, hand_in, limits,
-};
-use support::{Disk, Ledger, NUMBER, NetworkConditions, env, request_id, sale, sealing_key};
-
-const PATIENCE: Duration = Duration::from_secs(1);
-
-fn point_of_sale(ledger: &Ledger, disk: &Disk) -> PointOfSale<Ledger> {
-    let (journal, _) = Journal::open(Box::new(disk.clone())).unwrap();
-    PointOfSale::new(ledger.clone(), SharedJournal::new(journal), None, env())
-}
-
-fn run<T>(future: impl Future<Output = T>) -> T {
-    tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .unwrap()
-        .block_on(future)
-}
+use quorate_terminal::{Journal, PointOfSale, SellError, SharedJournal, Sold, limits};
+use support::{NetworkConditions::*, *};
 
 #[test]
 fn a_sale_without_an_answer_goes_on_paper_under_its_own_id() {
-    let (ledger, disk) = (Ledger::new(), Disk::default());
-    let shop = point_of_sale(&ledger, &disk);
+    let (ledger, _, shop) = new_shop(Ledger::new());
     let cases = [
-        (NetworkConditions::Down, false, SlipOutcome::Accepted),
-        (NetworkConditions::LostThere, true, SlipOutcome::Accepted),
-        (NetworkConditions::LostBack, true, SlipOutcome::Duplicate),
+        (Down, false, SlipOutcome::Accepted),
+        (LostThere, true, SlipOutcome::Accepted),
+        (LostBack, true, SlipOutcome::Duplicate),
     ];
     for ((network, maybe_recorded, expected), number) in cases.into_iter().zip(1..) {
         ledger.set(network);
@@ -69,19 +44,18 @@ fn a_sale_without_an_answer_goes_on_paper_under_its_own_id() {
         assert_eq!(receipt.maybe_recorded, maybe_recorded, "{network:?}");
         assert_eq!((receipt.sequence, receipt.waiting), (number.into(), 1));
 
-        ledger.set(NetworkConditions::Fine);
-        let report = run(hand_in(&ledger, shop.journal(), &env(), || {}));
+        ledger.set(Fine);
+        let report = run(shop.hand_in());
         assert_eq!(report.answers[0].outcome(), expected, "{network:?}");
         assert_eq!(report.waiting, 0);
-        assert_eq!(ledger.recorded.lock().unwrap()[&id], 1);
+        assert_eq!(ledger.recorded.lock()[&id], 1);
     }
 }
 
 #[test]
 fn an_online_sale_writes_no_slip_and_stores_the_key() {
-    let (ledger, disk) = (Ledger::new(), Disk::default());
-    let first = point_of_sale(&ledger, &disk);
-    let sold = run(first.sell(request_id(1), &sale(), PATIENCE)).unwrap();
+    let (_, disk, first) = new_shop(Ledger::new());
+    let sold = sell(&first, 1).unwrap();
     assert!(matches!(sold, Sold::Online(_)));
     assert_eq!(first.journal().lock().slips().waiting(), 0);
 
@@ -90,9 +64,9 @@ fn an_online_sale_writes_no_slip_and_stores_the_key() {
         key: None,
         ..Ledger::new()
     };
-    offline.set(NetworkConditions::Down);
+    offline.set(Down);
     let second = point_of_sale(&offline, &disk);
-    let sold = run(second.sell(request_id(2), &sale(), PATIENCE)).unwrap();
+    let sold = sell(&second, 2).unwrap();
     assert!(matches!(sold, Sold::OnPaper(_)));
 }
 
@@ -102,22 +76,19 @@ fn without_a_key_nothing_is_sold_on_paper() {
         key: None,
         ..Ledger::new()
     };
-    ledger.set(NetworkConditions::Down);
+    ledger.set(Down);
     let disk = Disk::default();
-    let error =
-        run(point_of_sale(&ledger, &disk).sell(request_id(1), &sale(), PATIENCE)).unwrap_err();
+    let error = sell(&point_of_sale(&ledger, &disk), 1).unwrap_err();
     assert!(matches!(error, SellError::NoKey));
 
-    let (journal, _) = Journal::open(Box::new(disk)).unwrap();
-    let first_key = Some(sealing_key());
-    let shop = PointOfSale::new(ledger, SharedJournal::new(journal), first_key, env());
-    run(shop.sell(request_id(1), &sale(), PATIENCE)).unwrap();
+    let shop = PointOfSale::new(ledger, disk.journal(), Some(sealing_key()), env());
+    sell(&shop, 1).unwrap();
 }
 
 #[test]
 fn an_invalid_id_is_refused_and_not_echoed() {
     let (ledger, disk) = (Ledger::new(), Disk::default());
-    ledger.set(NetworkConditions::Down);
+    ledger.set(Down);
     let shop = point_of_sale(&ledger, &disk);
     let mistyped = SaleRequest {
         citizen: NationalId::new(NationalId::KR_RRN, "901301-1234568"),
@@ -139,84 +110,32 @@ fn a_slip_has_the_time_of_the_ledger_if_the_clock_is_wrong() {
         ..Ledger::new()
     };
     let disk = Disk::default();
-    let clock = Arc::new(TestClock(AtomicI64::new(now_ms - 5 * DAY_MS)));
-    let open = || {
-        let (journal, _) = Journal::open(Box::new(disk.clone())).unwrap();
-        let env = Env {
-            clock: clock.clone(),
-            ..env()
-        };
-        PointOfSale::new(ledger.clone(), SharedJournal::new(journal), None, env)
-    };
-    run(open().sell(request_id(1), &sale(), PATIENCE)).unwrap();
+    let (clock, env) = TestClock::at(now_ms - 5 * DAY_MS);
+    let open = || PointOfSale::new(ledger.clone(), disk.journal(), None, env.clone());
+    sell(&open(), 1).unwrap();
 
-    let on_paper = |number| {
-        let sold = open().sell_on_paper(request_id(number), &sale(), "outage".to_owned(), false);
-        sold.unwrap()
-    };
     // Another program opens the journal.
-    let slip = on_paper(2);
+    let slip = write_slip(&open(), 2).unwrap();
     assert_eq!(
         (slip.sold_at_ms, slip.clock_ahead_ms),
         (now_ms, -5 * DAY_MS)
     );
     assert!(!slip.is_time_wrong);
-    let shop = open();
-    let message = {
-        let journal = shop.journal().lock();
-        journal.slips().entries()[0].slip.message().clone()
-    };
+    let message = disk.slips().entries()[0].slip.message().clone();
     assert_eq!(message.sold_at, Some(timestamp(now_ms)));
     assert_eq!(message.answered_at, Some(timestamp(now_ms)));
 
     // Nobody can know how far it was set back, but the slip says that it was.
-    clock.0.fetch_sub(DAY_MS, Ordering::Relaxed);
-    assert!(on_paper(3).is_time_wrong);
-}
-
-/// A clock that the test sets, in Unix milliseconds.
-struct TestClock(AtomicI64);
-
-fn env_at(now_ms: i64) -> Env {
-    Env {
-        clock: Arc::new(TestClock(AtomicI64::new(now_ms))),
-        ..env()
-    }
-}
-
-impl Clock for TestClock {
-    fn unix_ms(&self) -> i64 {
-        self.0.load(Ordering::Relaxed)
-    }
-
-    fn monotonic(&self) -> Duration {
-        Duration::from_millis(self.unix_ms().unsigned_abs())
-    }
-
-    fn sleep(&self, _: Duration) -> BoxFuture<'static, ()> {
-        unreachable!("nothing here sleeps")
-    }
+    *clock.wall_ms.lock() -= DAY_MS;
+    assert!(write_slip(&open(), 3).unwrap().is_time_wrong);
 }
 
 #[test]
 fn a_counter_that_knows_it_is_offline_sells_on_paper_at_once() {
     let (ledger, disk) = (Ledger::new(), Disk::default());
-    let clock = Arc::new(TestClock(AtomicI64::new(env().unix_ms())));
-    let env = Env {
-        clock: clock.clone(),
-        ..env()
-    };
-    let open = || {
-        let (journal, _) = Journal::open(Box::new(disk.clone())).unwrap();
-        PointOfSale::new(
-            ledger.clone(),
-            SharedJournal::new(journal),
-            None,
-            env.clone(),
-        )
-    };
+    let (clock, env) = TestClock::at(env().unix_ms());
+    let open = || PointOfSale::new(ledger.clone(), disk.journal(), None, env.clone());
     let believed_ms = limits::OUTAGE_BELIEVED.as_millis() as i64;
-    use NetworkConditions::{Down, Fine, LostThere};
     // The network, the time since the last sale, and how long a gateway was waited for.
     let sales = [
         (Down, 0, Some(PATIENCE)),
@@ -233,118 +152,93 @@ fn a_counter_that_knows_it_is_offline_sells_on_paper_at_once() {
     ];
     for ((network, passed_ms, expected), number) in sales.into_iter().zip(1..) {
         ledger.set(network);
-        clock.0.fetch_add(passed_ms, Ordering::Relaxed);
-        ledger.patience.lock().unwrap().clear();
+        *clock.wall_ms.lock() += passed_ms;
+        ledger.patience.lock().clear();
         // Another program each time, as `quorate terminal sell` is.
-        run(open().sell(request_id(number), &sale(), PATIENCE)).unwrap();
-        let waited = ledger.patience.lock().unwrap().clone();
+        sell(&open(), number).unwrap();
+        let waited = ledger.patience.lock().clone();
         assert_eq!(waited, Vec::from_iter(expected), "sale {number}");
     }
 }
 
 #[test]
 fn a_terminal_that_has_lost_its_time_still_sells_on_paper() {
-    let (ledger, disk) = (Ledger::new(), Disk::default());
-    ledger.set(NetworkConditions::Down);
-    let (journal, _) = Journal::open(Box::new(disk)).unwrap();
-    let env = Env {
-        clock: Arc::new(TestClock(AtomicI64::new(60_000))),
-        ..env()
-    };
-    let shop = PointOfSale::new(ledger, SharedJournal::new(journal), None, env);
-    // In 1970, nobody was born in 1990.
-    let sold = run(shop.sell(request_id(1), &sale(), PATIENCE)).unwrap();
-    assert!(matches!(sold, Sold::OnPaper(_)));
+    for program in ["mask", "fuel"] {
+        let mut ledger = pumps::ledger();
+        let (summary, _) = ledger.extended.as_mut().unwrap();
+        (summary.cards, summary.id_schemes) = (0, vec![NationalId::KR_RRN.to_owned()]);
+        let (ledger, disk, shop) = new_shop(ledger);
+        let order = Order::from(SaleRequest::new(
+            sale().citizen,
+            program.parse().unwrap(),
+            2,
+        ));
+        run(shop.prepare(order.sale.program, PATIENCE)).unwrap();
+        ledger.set(Down);
+        // In 1970, nobody was born in 1990.
+        let shop = PointOfSale::new(ledger, disk.journal(), None, TestClock::at(60_000).1);
+        assert!(
+            matches!(sell_order(&shop, 1, &order), Ok(Sold::OnPaper(_))),
+            "{program}"
+        );
+    }
+}
+
+#[test]
+fn a_plain_sale_in_the_older_form_has_no_lines_on_its_slip_and_is_never_empty() {
+    let (_, disk, shop) = new_shop(Ledger::new());
+    write_slip(&shop, 1).unwrap();
+    let slip = disk.slips().entries()[0].slip.message().clone();
+    assert_eq!((&*slip.product, slip.quantity, slip.lines), ("", 2, vec![]));
+    let nothing = SaleRequest::new(sale().citizen, sale().program, 0);
+    write_order(&shop, 2, &nothing.into()).unwrap_err();
 }
 
 #[test]
 fn an_upload_that_succeeds_ends_the_outage() {
-    let (ledger, disk) = (Ledger::new(), Disk::default());
-    let shop = point_of_sale(&ledger, &disk);
-    ledger.set(NetworkConditions::Down);
-    run(shop.sell(request_id(1), &sale(), PATIENCE)).unwrap();
+    let (_, _, shop) = with_slips(1);
     assert!(shop.is_offline());
-    ledger.set(NetworkConditions::Fine);
-    run(hand_in(&ledger, shop.journal(), &env(), || {}));
+
+    run(shop.hand_in());
     assert!(!shop.is_offline());
-    let sold = run(shop.sell(request_id(2), &sale(), PATIENCE)).unwrap();
+    let sold = sell(&shop, 2).unwrap();
     assert!(matches!(sold, Sold::Online(_)));
-}
-
-/// Answers every sale with one error.
-struct Refusing(WriteError);
-
-impl Online for Refusing {
-    fn identity(&self) -> &quorate_client::TerminalIdentity {
-        unreachable!("nothing is written")
-    }
-
-    fn sealing_key(&self) -> Option<SealingKey> {
-        None
-    }
-
-    async fn record(
-        &self,
-        _: RequestId,
-        _: &SaleRequest,
-        _: Duration,
-    ) -> Result<RecordResponse, WriteError> {
-        Err(self.0.clone())
-    }
-
-    async fn hand_in(
-        &self,
-        _: &[quorate_client::SignedSlip],
-        _: Duration,
-        _: &mut (dyn FnMut(RequestId, UploadSlipsResponse) + Send),
-    ) -> Result<(), quorate_client::ReadError> {
-        Ok(())
-    }
 }
 
 #[test]
 fn a_refused_request_is_never_sold_on_paper() {
-    let rejection = Rejection {
-        reason: Some(ErrorReason::InvalidQuantity),
-        message: "too many".to_owned(),
-        field: None,
-    };
-    let refusals = [
-        WriteError::Rejected(rejection.clone()),
-        WriteError::Session(SessionError::Rejected(rejection)),
-    ];
-    for refusal in refusals {
-        let (journal, _) = Journal::open(Box::new(Disk::default())).unwrap();
-        let journal = SharedJournal::new(journal);
-        let key = Some(sealing_key());
-        let shop = PointOfSale::new(Refusing(refusal.clone()), journal, key, env());
-        let error = run(shop.sell(request_id(1), &sale(), PATIENCE)).unwrap_err();
-        assert!(matches!(error, SellError::Refused(found) if found == refusal));
-        assert_eq!(shop.journal().lock().slips().waiting(), 0);
+    let rejection = Rejection::new(ErrorReason::InvalidQuantity, "too many");
+    let at_login = WriteError::Session(SessionError::Rejected(rejection.clone()));
+    for refusal in [WriteError::Rejected(rejection), at_login] {
+        let error = Some(refusal.clone());
+        let (_, disk, shop) = new_shop(Ledger {
+            error,
+            ..Ledger::new()
+        });
+        assert!(matches!(sell(&shop, 1), Err(SellError::Refused(found)) if found == refusal));
+        assert_eq!(disk.slips().waiting(), 0);
     }
 }
 
 #[test]
 fn a_journal_holds_no_readable_id() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("slips.journal");
-    let ledger = Ledger::new();
-    ledger.set(NetworkConditions::Down);
-    let file = DiskFile::open(&path).unwrap();
-    let (journal, _) = Journal::open(Box::new(file)).unwrap();
-    let shop = PointOfSale::new(ledger, SharedJournal::new(journal), None, env());
-    for number in 1..=20 {
-        run(shop.sell(request_id(number), &sale(), PATIENCE)).unwrap();
-    }
-    drop(shop);
-    let bytes = std::fs::read(&path).unwrap();
-    assert!(bytes.len() > 20 * 200);
+    let (_, disk, _) = with_slips(20);
+    assert!(disk.bytes().len() > 20 * 200);
     let digits = NUMBER.replace('-', "");
     for part in [NUMBER, &digits, "900101", "1234568", "KR-RRN"] {
-        let part = part.as_bytes();
-        let found = bytes.windows(part.len()).any(|window| window == part);
-        assert!(!found, "a part of the ID is on the disk");
+        assert!(!disk.contains(part.as_bytes()), "{part} is on the disk");
     }
+}
+
+/// A terminal that has sold so often during an outage, which has ended.
+fn with_slips(count: u8) -> (Ledger, Disk, Shop) {
+    let (ledger, disk, shop) = new_shop(Ledger::new());
+    ledger.set(Down);
+    for number in 1..=count {
+        sell(&shop, number).unwrap();
+    }
+    ledger.set(Fine);
+    (ledger, disk, shop)
 }
 
 #[test]
@@ -352,13 +246,10 @@ fn only_a_final_rejection_settles_a_slip() {
     let mut settling = Vec::new();
     let rejections = (1..).map_while(|number| SlipRejection::try_from(number).ok());
     for rejection in rejections {
-        let (ledger, disk) = (Ledger::new(), Disk::default());
-        ledger.set(NetworkConditions::Down);
-        run(point_of_sale(&ledger, &disk).sell(request_id(1), &sale(), PATIENCE)).unwrap();
-        ledger.set(NetworkConditions::Fine);
-        *ledger.rejection.lock().unwrap() = rejection;
+        let (ledger, disk, _) = with_slips(1);
+        *ledger.rejection.lock() = rejection;
         let reopened = point_of_sale(&ledger, &disk);
-        run(hand_in(&ledger, reopened.journal(), &env(), || {}));
+        run(reopened.hand_in());
         let reopened = point_of_sale(&ledger, &disk);
         let entry = reopened.journal().lock().slips().entries()[0].clone();
         let kept = entry.settled.as_ref().or(entry.refused.as_ref()).unwrap();
@@ -369,8 +260,8 @@ fn only_a_final_rejection_settles_a_slip() {
             continue;
         }
         // The cause is removed.
-        *ledger.rejection.lock().unwrap() = SlipRejection::Unspecified;
-        let report = run(hand_in(&ledger, reopened.journal(), &env(), || {}));
+        *ledger.rejection.lock() = SlipRejection::Unspecified;
+        let report = run(reopened.hand_in());
         assert_eq!(report.answers[0].outcome(), SlipOutcome::Accepted);
         assert_eq!(report.waiting, 0, "{rejection:?}");
     }
@@ -382,68 +273,63 @@ fn only_a_final_rejection_settles_a_slip() {
 }
 
 #[test]
-fn a_long_journal_keeps_its_waiting_slips_when_it_is_compacted() {
-    let (ledger, disk) = (Ledger::new(), Disk::default());
-    let shop = point_of_sale(&ledger, &disk);
-    ledger.set(NetworkConditions::Down);
-    let mut number = 0u32;
+fn a_long_journal_keeps_its_waiting_slips_and_its_numbers_and_shrinks_later() {
+    let (ledger, disk, shop) = new_shop(Ledger::new());
+    ledger.set(Down);
+    let mut count = 0;
     while disk.bytes().len() <= limits::COMPACT_ABOVE_BYTES as usize {
-        number += 1;
-        let id = RequestId::from_bytes(u128::from(number).to_be_bytes()).unwrap();
-        run(shop.sell(id, &sale(), PATIENCE)).unwrap();
+        count += 1;
+        run(shop.sell(new_request_id(&env()), &sale(), PATIENCE)).unwrap();
     }
-    ledger.set(NetworkConditions::Fine);
-    *ledger.rejection.lock().unwrap() = SlipRejection::UnreadableId;
-    run(hand_in(&ledger, shop.journal(), &env(), || {}));
-    drop(shop);
-    let shop = point_of_sale(&ledger, &disk);
-    {
-        let journal = shop.journal().lock();
-        let slips = journal.slips();
-        assert_eq!(slips.waiting(), number as usize);
-        assert!(slips.entries().iter().all(|entry| entry.refused.is_some()));
-        assert_eq!(slips.next_sequence(), u64::from(number) + 1);
-    }
-    *ledger.rejection.lock().unwrap() = SlipRejection::Unspecified;
-    run(hand_in(&ledger, shop.journal(), &env(), || {}));
-    assert_eq!(shop.journal().lock().slips().waiting(), 0);
-    assert_eq!(ledger.recorded.lock().unwrap().len(), number as usize);
+    let longest = disk.bytes().len();
+    ledger.set(Fine);
+    *ledger.rejection.lock() = SlipRejection::UnreadableId;
+    run(shop.hand_in());
+    let slips = disk.slips();
+    assert_eq!(slips.waiting(), count);
+    assert!(slips.entries().iter().all(|entry| entry.refused.is_some()));
+    assert_eq!(slips.next_sequence(), count as u64 + 1);
+
+    *ledger.rejection.lock() = SlipRejection::Unspecified;
+    assert_eq!(run(point_of_sale(&ledger, &disk).hand_in()).waiting, 0);
+    let later_ms = limits::SETTLED_KEPT_MS + limits::EXPIRY_DELAY_MS;
+    hand_in_after(later_ms, &point_of_sale(&ledger, &disk));
+    assert!(disk.bytes().len() < longest / 2);
+    let slips = disk.slips();
+    assert_eq!(slips.entries().len(), 0);
+    assert_eq!(slips.next_sequence(), count as u64 + 1);
+    assert_eq!(slips.key(), Some(&sealing_key()));
+    assert_eq!(ledger.recorded.lock().len(), count);
 }
 
 #[test]
 fn a_slip_of_a_wrong_clock_is_corrected_and_recorded() {
-    let (ledger, disk) = (Ledger::new(), Disk::default());
-    let shop = point_of_sale(&ledger, &disk);
-    ledger.set(NetworkConditions::Down);
-    run(shop.sell(request_id(1), &sale(), PATIENCE)).unwrap();
-    ledger.set(NetworkConditions::Fine);
-    *ledger.rejection.lock().unwrap() = SlipRejection::TooOld;
-    run(hand_in(&ledger, shop.journal(), &env(), || {}));
+    let (ledger, disk, shop) = with_slips(1);
+
+    *ledger.rejection.lock() = SlipRejection::TooOld;
+    run(shop.hand_in());
 
     let written = shop.journal().lock().slips().entries()[0].slip.clone();
-    let corrected = written.sold_at(1_583_886_300_000, &ledger.identity);
+    let corrected = written.sold_at(1_583_886_300_000, &IDENTITY);
     let replaced = shop.journal().lock().replace_slip(corrected.clone());
     replaced.unwrap();
     drop(shop);
-    *ledger.rejection.lock().unwrap() = SlipRejection::Unspecified;
+    *ledger.rejection.lock() = SlipRejection::Unspecified;
     let reopened = point_of_sale(&ledger, &disk);
-    let report = run(hand_in(&ledger, reopened.journal(), &env(), || {}));
+    let report = run(reopened.hand_in());
     assert_eq!((report.answers.len(), report.waiting), (1, 0));
-    assert_eq!(ledger.handed_in.lock().unwrap().last(), Some(&corrected));
+    assert_eq!(ledger.handed_in.lock().last(), Some(&corrected));
 }
 
 #[test]
 fn a_slip_that_waits_for_long_does_not_fill_the_journal() {
-    let (ledger, disk) = (Ledger::new(), Disk::default());
-    let shop = point_of_sale(&ledger, &disk);
-    ledger.set(NetworkConditions::Down);
-    run(shop.sell(request_id(1), &sale(), PATIENCE)).unwrap();
-    ledger.set(NetworkConditions::Fine);
-    *ledger.rejection.lock().unwrap() = SlipRejection::UnreadableId;
-    run(hand_in(&ledger, shop.journal(), &env(), || {}));
+    let (ledger, disk, shop) = with_slips(1);
+
+    *ledger.rejection.lock() = SlipRejection::UnreadableId;
+    run(shop.hand_in());
     let length = disk.bytes().len();
     for _ in 0..10 {
-        run(hand_in(&ledger, shop.journal(), &env(), || {}));
+        run(shop.hand_in());
     }
     assert_eq!(disk.bytes().len(), length);
     assert_eq!(shop.journal().lock().slips().waiting(), 1);
@@ -451,48 +337,16 @@ fn a_slip_that_waits_for_long_does_not_fill_the_journal() {
 
 #[test]
 fn an_undecided_slip_waits_and_keeps_the_reason() {
-    let (ledger, disk) = (Ledger::new(), Disk::default());
-    ledger.set(NetworkConditions::Down);
-    let shop = point_of_sale(&ledger, &disk);
-    run(shop.sell(request_id(1), &sale(), PATIENCE)).unwrap();
-    ledger.set(NetworkConditions::NotDecided);
-    let report = run(hand_in(&ledger, shop.journal(), &env(), || {}));
+    let (ledger, _, shop) = with_slips(1);
+    ledger.set(NotDecided);
+    let report = run(shop.hand_in());
     assert_eq!((report.waiting, report.answers.len()), (1, 1));
-    ledger.set(NetworkConditions::Down);
-    let report = run(hand_in(&ledger, shop.journal(), &env(), || {}));
+    ledger.set(Down);
+    let report = run(shop.hand_in());
     assert!(report.stopped_by.is_some());
     let journal = shop.journal().lock();
     let why = journal.slips().entries()[0].last_error.clone().unwrap();
     assert!(why.contains("no gateway answers"), "{why}");
-}
-
-#[test]
-fn a_long_journal_is_compacted_and_its_numbers_continue() {
-    let (ledger, disk) = (Ledger::new(), Disk::default());
-    let first = point_of_sale(&ledger, &disk);
-    ledger.set(NetworkConditions::Down);
-    let mut longest = 0;
-    let mut number = 0u32;
-    while longest <= limits::COMPACT_ABOVE_BYTES as usize {
-        number += 1;
-        let id = RequestId::from_bytes(u128::from(number).to_be_bytes()).unwrap();
-        run(first.sell(id, &sale(), PATIENCE)).unwrap();
-        longest = disk.bytes().len();
-    }
-    ledger.set(NetworkConditions::Fine);
-    run(hand_in(&ledger, first.journal(), &env(), || {}));
-    drop(first);
-    let later_ms = env().unix_ms() + limits::SETTLED_KEPT_MS + limits::EXPIRY_DELAY_MS;
-    ledger.history.lock().unwrap().gateway_time_ms = Some(later_ms);
-    let later = point_of_sale(&ledger, &disk);
-    run(hand_in(&ledger, later.journal(), &env_at(later_ms), || {}));
-    assert!(disk.bytes().len() < longest / 2);
-    let again = point_of_sale(&ledger, &disk);
-    let journal = again.journal().lock();
-    assert_eq!(journal.slips().entries().len(), 0);
-    assert_eq!(journal.slips().next_sequence(), u64::from(number) + 1);
-    assert_eq!(journal.slips().key(), Some(&sealing_key()));
-    assert_eq!(ledger.recorded.lock().unwrap().len(), number as usize);
 }
 
 /// Sells three on paper, uploads them, sells one more. Returns the sales that were acknowledged.
@@ -502,16 +356,16 @@ fn day(ledger: &Ledger, disk: &Disk) -> Vec<RequestId> {
     };
     let shop = PointOfSale::new(ledger.clone(), SharedJournal::new(journal), None, env());
     let mut acknowledged = Vec::new();
-    let mut sell = |number| {
-        ledger.set(NetworkConditions::Down);
-        if run(shop.sell(request_id(number), &sale(), PATIENCE)).is_ok() {
+    let mut sell_offline = |number| {
+        ledger.set(Down);
+        if sell(&shop, number).is_ok() {
             acknowledged.push(request_id(number));
         }
     };
-    (1..=3).for_each(&mut sell);
-    ledger.set(NetworkConditions::Fine);
-    run(hand_in(ledger, shop.journal(), &env(), || {}));
-    sell(4);
+    (1..=3).for_each(&mut sell_offline);
+    ledger.set(Fine);
+    run(shop.hand_in());
+    sell_offline(4);
     acknowledged
 }
 
@@ -529,12 +383,12 @@ fn power_may_fail_at_every_write() {
             disk.power_on(survives);
 
             let after = point_of_sale(&ledger, &disk);
-            ledger.set(NetworkConditions::Down);
-            run(after.sell(request_id(9), &sale(), PATIENCE)).unwrap();
-            ledger.set(NetworkConditions::Fine);
-            let report = run(hand_in(&ledger, after.journal(), &env(), || {}));
+            ledger.set(Down);
+            sell(&after, 9).unwrap();
+            ledger.set(Fine);
+            let report = run(after.hand_in());
             assert_eq!(report.waiting, 0);
-            let recorded = ledger.recorded.lock().unwrap();
+            let recorded = ledger.recorded.lock();
             for id in acknowledged.iter().chain([&request_id(9)]) {
                 assert_eq!(
                     recorded.get(id),
@@ -542,16 +396,13 @@ fn power_may_fail_at_every_write() {
                     "operation {at}, {survives} bytes"
                 );
             }
-            let sequences: BTreeSet<_> = {
-                let journal = after.journal().lock();
-                let entries = journal.slips().entries().iter();
-                entries.map(|entry| entry.slip.message().sequence).collect()
-            };
-            assert_eq!(
-                sequences.len(),
-                after.journal().lock().slips().entries().len(),
-                "no sequence twice"
-            );
+            let slips = disk.slips();
+            let sequences = slips
+                .entries()
+                .iter()
+                .map(|entry| entry.slip.message().sequence);
+            let count = BTreeSet::from_iter(sequences).len();
+            assert_eq!(count, slips.entries().len(), "no sequence twice");
         }
     }
 }
@@ -564,13 +415,7 @@ enum Step {
 }
 
 fn steps() -> impl Strategy<Value = Vec<Step>> {
-    let network = prop_oneof![
-        Just(NetworkConditions::Fine),
-        Just(NetworkConditions::Down),
-        Just(NetworkConditions::LostThere),
-        Just(NetworkConditions::LostBack),
-        Just(NetworkConditions::NotDecided),
-    ];
+    let network = prop::sample::select(&[Fine, Down, LostThere, LostBack, NotDecided][..]);
     let step = prop_oneof![
         4 => network.clone().prop_map(Step::Sell),
         3 => network.prop_map(Step::HandIn),
@@ -585,8 +430,7 @@ proptest! {
     /// Any sequence of sales, unknown outcomes, uploads, repetitions and losses of power.
     #[test]
     fn every_sale_is_recorded_exactly_once(steps in steps()) {
-        let (ledger, disk, env): (Ledger, Disk, Env) = (Ledger::new(), Disk::default(), env());
-        let mut at = point_of_sale(&ledger, &disk);
+        let (ledger, disk, mut at) = new_shop(Ledger::new());
         let mut sold = BTreeSet::new();
         for step in steps {
             match step {
@@ -598,7 +442,7 @@ proptest! {
                 }
                 Step::HandIn(network) => {
                     ledger.set(network);
-                    run(hand_in(&ledger, at.journal(), &env, || {}));
+                    run(at.hand_in());
                 }
                 Step::Restart => {
                     disk.power_on(0);
@@ -606,10 +450,10 @@ proptest! {
                 }
             }
         }
-        ledger.set(NetworkConditions::Fine);
-        run(hand_in(&ledger, at.journal(), &env, || {}));
+        ledger.set(Fine);
+        run(at.hand_in());
         prop_assert_eq!(at.journal().lock().slips().waiting(), 0);
-        let recorded = ledger.recorded.lock().unwrap();
+        let recorded = ledger.recorded.lock();
         prop_assert_eq!(recorded.keys().copied().collect::<BTreeSet<_>>(), sold);
         prop_assert!(recorded.values().all(|times| *times == 1));
     }

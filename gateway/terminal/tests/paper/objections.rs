@@ -1,36 +1,20 @@
 //! A terminal refuses what it knows to be wrong, unless the clerk overrules it.
 
 use quorate_client::{NationalId, Order, WriteError};
-use quorate_proto::{quantity::Amount, status::ErrorReason, v1::RulePeriod};
-use quorate_terminal::{Objection, PointOfSale, SellError, Sold};
+use quorate_proto::{quantity::Amount, status::ErrorReason};
+use quorate_terminal::{Objection, SellError, Sold};
 
-use crate::{
-    PATIENCE, point_of_sale, run,
-    support::{Disk, Ledger, NetworkConditions, request_id, sale, two_a_week},
-};
+use crate::support::{NetworkConditions::*, *};
 
 /// A terminal that has sold the whole ration of [`sale`] online.
-fn after_a_ration() -> (Ledger, Disk, PointOfSale<Ledger>) {
-    let period = RulePeriod {
-        window_start: two_a_week().start,
-        ..two_a_week()
-    };
-    let ledger = Ledger {
-        periods: vec![period],
-        ..Ledger::new()
-    };
-    let disk = Disk::default();
-    let shop = point_of_sale(&ledger, &disk);
-    run(shop.sell(request_id(1), &sale(), PATIENCE)).unwrap();
+fn after_a_ration() -> (Ledger, Disk, Shop) {
+    let (ledger, disk, shop) = new_shop(Ledger::counting(two_a_week()));
+    sell(&shop, 1).unwrap();
     (ledger, disk, shop)
 }
 
 fn order_of(citizen: NationalId) -> Order {
     Order::single(citizen, sale().program, Amount::whole(2))
-}
-
-fn newcomer() -> Order {
-    order_of(NationalId::new(NationalId::KR_RRN, "850504-1991415"))
 }
 
 fn reason<T: std::fmt::Debug>(result: Result<T, SellError>) -> Option<ErrorReason> {
@@ -43,14 +27,13 @@ fn reason<T: std::fmt::Debug>(result: Result<T, SellError>) -> Option<ErrorReaso
 #[test]
 fn a_second_ration_needs_the_clerk_and_a_first_does_not() {
     let (ledger, disk, shop) = after_a_ration();
-    ledger.set(NetworkConditions::Down);
-    run(shop.sell_order(request_id(2), &newcomer(), PATIENCE)).unwrap();
+    ledger.set(Down);
+    sell_order(&shop, 2, &newcomer()).unwrap();
     let (mut order, before) = (Order::from(sale()), disk.bytes());
     for refusal in [
-        run(shop.sell_order(request_id(3), &order, PATIENCE)).err(),
-        run(shop.sell_order(request_id(3), &newcomer(), PATIENCE)).err(),
-        shop.sell_order_on_paper(request_id(3), &order, String::new(), false)
-            .err(),
+        sell_order(&shop, 3, &order).err(),
+        sell_order(&shop, 3, &newcomer()).err(),
+        write_order(&shop, 3, &order).err(),
     ] {
         let used_up = [Objection::OverAmount(Amount::ZERO)];
         assert!(
@@ -60,19 +43,19 @@ fn a_second_ration_needs_the_clerk_and_a_first_does_not() {
     assert_eq!(disk.bytes(), before);
 
     order.override_stored_rule = true;
-    run(shop.sell_order(request_id(3), &order, PATIENCE)).unwrap();
+    sell_order(&shop, 3, &order).unwrap();
     // A repetition gets its first answer.
-    run(shop.sell(request_id(3), &sale(), PATIENCE)).unwrap();
+    sell(&shop, 3).unwrap();
     assert_eq!(shop.journal().lock().slips().waiting(), 2);
 }
 
 #[test]
 fn a_refused_sale_that_the_ledger_may_have_granted_is_taken_back() {
-    for network in [NetworkConditions::LostThere, NetworkConditions::LostBack] {
+    for network in [LostThere, LostBack] {
         let (ledger, _, shop) = after_a_ration();
         ledger.set(network);
-        run(shop.sell(request_id(2), &sale(), PATIENCE)).unwrap_err();
-        ledger.set(NetworkConditions::Fine);
+        sell(&shop, 2).unwrap_err();
+        ledger.set(Fine);
         assert_eq!(run(shop.hand_in()).waiting, 0);
         assert!(ledger.counts(request_id(1)) && !ledger.counts(request_id(2)));
         assert_eq!(shop.journal().lock().slips().problems(), []);
@@ -82,7 +65,7 @@ fn a_refused_sale_that_the_ledger_may_have_granted_is_taken_back() {
 #[test]
 fn a_slip_is_not_the_answer_to_another_sale_with_its_request_id() {
     let shop = point_of_sale(&Ledger::new(), &Disk::default());
-    let sell = |order| shop.sell_order_on_paper(request_id(1), &order, String::new(), false);
+    let sell = |order| write_order(&shop, 1, &order);
     sell(sale().into()).unwrap();
     let less = Order::single(sale().citizen, sale().program, Amount::whole(1));
     for other in [newcomer(), less] {
@@ -92,7 +75,7 @@ fn a_slip_is_not_the_answer_to_another_sale_with_its_request_id() {
 
 #[test]
 fn a_wrong_check_digit_needs_a_confirmation_that_only_a_korean_number_can_have() {
-    for network in [NetworkConditions::Fine, NetworkConditions::Down] {
+    for network in [Fine, Down] {
         let (ledger, _, shop) = after_a_ration();
         ledger.set(network);
         let korean = NationalId::new(NationalId::KR_RRN, "900101-1234567");
@@ -100,17 +83,14 @@ fn a_wrong_check_digit_needs_a_confirmation_that_only_a_korean_number_can_have()
         for id in [korean.clone(), taiwanese] {
             let mut order = order_of(id);
             order.override_stored_rule = true;
-            let online = run(shop.sell_order(request_id(2), &order, PATIENCE));
-            let on_paper = shop.sell_order_on_paper(request_id(2), &order, String::new(), false);
+            let online = sell_order(&shop, 2, &order);
+            let on_paper = write_order(&shop, 2, &order);
             assert_eq!(
                 [reason(online), reason(on_paper)],
                 [Some(ErrorReason::InvalidCitizenId); 2]
             );
         }
-        let sold = run(shop.sell_order(request_id(2), &order_of(korean.confirmed()), PATIENCE));
-        assert_eq!(
-            matches!(sold.unwrap(), Sold::Online(_)),
-            network == NetworkConditions::Fine
-        );
+        let sold = sell_order(&shop, 2, &order_of(korean.confirmed()));
+        assert_eq!(matches!(sold.unwrap(), Sold::Online(_)), network == Fine);
     }
 }

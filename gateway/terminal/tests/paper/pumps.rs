@@ -10,16 +10,11 @@ use quorate_proto::{
     },
 };
 use quorate_terminal::{
-    HandInReport, HandedOver, Journal, Objection, PointOfSale, ProblemKind, Recovery, SellError,
-    Settling, SharedJournal, Slips, Sold, UndoState, file::JournalFile as _, hand_in, limits,
+    HandedOver, Objection, PointOfSale, ProblemKind, SellError, Settling, Sold, UndoState, hand_in,
+    limits,
 };
 
-use crate::{
-    PATIENCE, env_at, point_of_sale, run,
-    support::{Disk, Ledger, NetworkConditions, env, request_id, sale, two_a_week},
-};
-
-type Pump = PointOfSale<Ledger>;
+use crate::support::{NetworkConditions::*, *};
 
 fn signing_key() -> SigningKey {
     SigningKey::from_bytes(&[8; 32])
@@ -47,7 +42,7 @@ fn car(holder: u8) -> NationalId {
 }
 
 /// Cars with an even digit get 15 litres, of which oil counts twice.
-fn ledger() -> Ledger {
+pub(crate) fn ledger() -> Ledger {
     let products = [("petrol", "1"), ("oil", "2")].map(|(id, weight)| ProductSummary {
         id: id.to_owned(),
         decimals: 3,
@@ -96,7 +91,7 @@ fn ledger() -> Ledger {
 }
 
 /// A terminal that has been online once, and was restarted.
-fn prepared() -> (Ledger, Disk, Pump) {
+fn prepared() -> (Ledger, Disk, Shop) {
     let (ledger, disk) = (ledger(), Disk::default());
     run(point_of_sale(&ledger, &disk).prepare("fuel".parse().unwrap(), PATIENCE)).unwrap();
     let pump = point_of_sale(&ledger, &disk);
@@ -115,14 +110,14 @@ fn order(holder: NationalId, text: &str) -> Order {
     Order::new(holder, "fuel".parse().unwrap(), lines(text))
 }
 
-fn authorise(pump: &Pump, sale: u8, holder: NationalId, text: &str) -> Result<Sold, SellError> {
+fn authorise(pump: &Shop, sale: u8, holder: NationalId, text: &str) -> Result<Sold, SellError> {
     let mut order = order(holder, text);
     order.or_less = true;
-    run(pump.sell_order(request_id(sale), &order, PATIENCE))
+    sell_order(pump, sale, &order)
 }
 
 fn settle(
-    pump: &Pump,
+    pump: &Shop,
     sale: u8,
     holder: Option<NationalId>,
     text: &str,
@@ -136,16 +131,30 @@ fn settle(
     run(pump.settle(request_id(sale + 100), &handed, PATIENCE))
 }
 
-fn left(pump: &Pump, holder: u8) -> Vec<SaleLine> {
+fn left(pump: &Shop, holder: u8) -> Vec<SaleLine> {
     pump.review_order(&order(car(holder), "petrol=1"), None)
         .remaining
+}
+
+/// Compares what is left to the cars 2 and 4.
+#[track_caller]
+fn assert_left(pump: &Shop, expected: [&str; 2]) {
+    assert_eq!([2, 4].map(|car| left(pump, car)), expected.map(lines));
+}
+
+/// The lines of the settlements that the ledger has carried out since the last call.
+fn settled(ledger: &Ledger) -> Vec<Vec<SaleLine>> {
+    let mut settled = ledger.settled.lock();
+    settled
+        .drain(..)
+        .map(|sent| SaleLine::of_messages(&sent.lines))
+        .collect()
 }
 
 fn uploaded(ledger: &Ledger) -> Vec<Vec<SaleLine>> {
     ledger
         .handed_in
         .lock()
-        .unwrap()
         .iter()
         .map(|slip| slip.lines())
         .collect()
@@ -162,7 +171,7 @@ fn message<T: std::fmt::Debug>(result: Result<T, SellError>) -> String {
 #[test]
 fn no_slip_is_written_that_a_gateway_could_not_record() {
     let (ledger, _, pump) = prepared();
-    ledger.set(NetworkConditions::Down);
+    ledger.set(Down);
     let forged = Card {
         class: "lorry".parse().unwrap(),
         ..card("car", 2)
@@ -187,7 +196,7 @@ fn no_slip_is_written_that_a_gateway_could_not_record() {
             "once online",
         ),
     ] {
-        let refusal = message(run(pump.sell_order(request_id(1), &order, PATIENCE)));
+        let refusal = message(sell_order(&pump, 1, &order));
         assert!(refusal.contains(why), "{why}: {refusal}");
     }
     assert_eq!(pump.journal().lock().slips().waiting(), 0);
@@ -196,18 +205,15 @@ fn no_slip_is_written_that_a_gateway_could_not_record() {
 #[test]
 fn a_card_has_its_limit_less_the_sales_of_this_terminal() {
     let (ledger, disk, pump) = prepared();
-    run(pump.sell_order(request_id(1), &order(car(2), "petrol=2.5"), PATIENCE)).unwrap();
-    ledger.set(NetworkConditions::Down);
+    sell_order(&pump, 1, &order(car(2), "petrol=2.5")).unwrap();
+    ledger.set(Down);
     for (sale, text) in [(2, "petrol=1 oil=0.25"), (3, "petrol=7")] {
-        run(pump.sell_order(request_id(sale), &order(car(2), text), PATIENCE)).unwrap();
+        sell_order(&pump, sale, &order(car(2), text)).unwrap();
     }
     run(pump.undo(request_id(3), request_id(9), PATIENCE)).unwrap();
 
     let pump = point_of_sale(&ledger, &disk);
-    assert_eq!(
-        (left(&pump, 2), left(&pump, 4)),
-        (lines("petrol=11"), lines("petrol=15"))
-    );
+    assert_left(&pump, ["petrol=11", "petrol=15"]);
     let mut lifted = order(car(2), "petrol=18");
     lifted.exception = "ambulance".parse().ok();
     let bus = NationalId::new(NationalId::CARD, card("bus", 2).to_text());
@@ -234,14 +240,13 @@ fn a_card_has_its_limit_less_the_sales_of_this_terminal() {
         );
     }
     let text = card("car", 2).to_text();
-    let is_stored = |part: &[u8]| disk.bytes().windows(part.len()).any(|it| it == part);
-    assert!(!is_stored(&text.as_bytes()[..40]) && !is_stored(&card("car", 2).encrypted_id));
+    assert!(!disk.contains(&text.as_bytes()[..40]) && !disk.contains(&card("car", 2).encrypted_id));
 }
 
 #[test]
 fn the_slip_of_a_running_pump_is_uploaded_with_what_was_pumped() {
     let (ledger, disk, pump) = prepared();
-    ledger.set(NetworkConditions::LostBack);
+    ledger.set(LostBack);
     assert!(matches!(
         authorise(&pump, 1, car(2), "petrol=40"),
         Ok(Sold::OnPaper(_))
@@ -255,7 +260,7 @@ fn the_slip_of_a_running_pump_is_uploaded_with_what_was_pumped() {
             .contains("at most 0 is left of the ration (an earlier sale")
     );
 
-    ledger.set(NetworkConditions::Fine);
+    ledger.set(Fine);
     let pump = point_of_sale(&ledger, &disk);
     assert_eq!(
         (run(pump.hand_in()).waiting, uploaded(&ledger).len()),
@@ -266,7 +271,7 @@ fn the_slip_of_a_running_pump_is_uploaded_with_what_was_pumped() {
     }
     assert_eq!(run(pump.hand_in()).waiting, 0);
     assert_eq!(uploaded(&ledger), [lines("petrol=12.345")]);
-    let settled = ledger.settled.lock().unwrap();
+    let settled = ledger.settled.lock();
     let refused = request_id(2).to_string();
     assert!(settled.iter().all(|it| it.sale_request_id == refused));
     assert_eq!(left(&pump, 2), lines("petrol=2.655"));
@@ -285,7 +290,7 @@ fn used_up(decision: Decision) -> Ledger {
     };
     let verdict = Verdict {
         decision: decision.into(),
-        standings: vec![standing],
+        allowances: vec![standing],
         ..Verdict::default()
     };
     Ledger {
@@ -309,7 +314,7 @@ fn a_grant_above_the_ration_gives_back_no_more_than_the_ration() {
     second.take_over(&open, &car(2)).unwrap();
 
     let left_after_settling = [(granting, first), (denying, second)].map(|(ledger, pump)| {
-        ledger.set(NetworkConditions::Down);
+        ledger.set(Down);
         settle(&pump, 1, Some(car(2)), "petrol=4").unwrap();
         left(&pump, 2)
     });
@@ -322,7 +327,7 @@ fn a_grant_above_the_ration_gives_back_no_more_than_the_ration() {
 #[test]
 fn a_slip_that_is_never_settled_counts_in_full_and_one_without_fuel_is_undone() {
     let (ledger, _, pump) = prepared();
-    ledger.set(NetworkConditions::Down);
+    ledger.set(Down);
     for sale in [2, 4] {
         authorise(&pump, sale, car(sale), "petrol=10").unwrap();
     }
@@ -330,17 +335,14 @@ fn a_slip_that_is_never_settled_counts_in_full_and_one_without_fuel_is_undone() 
         settle(&pump, 4, None, "petrol=0").unwrap(),
         Settling::OnSlip
     );
-    ledger.set(NetworkConditions::Fine);
-    let later = env_at(env().unix_ms() + limits::PUMPING_MS);
+    ledger.set(Fine);
+    let (_, later) = TestClock::at(env().unix_ms() + limits::PUMPING_MS);
     assert_eq!(
         run(hand_in(&ledger, pump.journal(), &later, || {})).waiting,
         0
     );
     assert!(ledger.counts(request_id(2)) && !ledger.counts(request_id(4)));
-    assert_eq!(
-        (left(&pump, 2), left(&pump, 4)),
-        (lines("petrol=5"), lines("petrol=15"))
-    );
+    assert_left(&pump, ["petrol=5", "petrol=15"]);
 }
 
 #[test]
@@ -352,39 +354,35 @@ fn an_online_grant_is_settled_by_a_slip_if_the_connection_is_lost_or_the_pump_ov
             Ok(Sold::Online(_))
         ));
     }
-    *ledger.settle_refusal.lock().unwrap() = SettleRefusal::MoreThanSold;
+    *ledger.settle_refusal.lock() = SettleRefusal::MoreThanSold;
     assert_eq!(
         settle(&pump, 2, Some(car(2)), "petrol=10.02").unwrap(),
         Settling::OnSlip
     );
 
-    ledger.set(NetworkConditions::Down);
+    ledger.set(Down);
     assert!(message(settle(&pump, 4, Some(car(6)), "petrol=7")).contains("not the card or the ID"));
     assert!(message(settle(&pump, 4, Some(car(4)), "oil=7")).contains("exactly the products"));
     assert_eq!(
         settle(&pump, 4, Some(car(4)), "petrol=7").unwrap(),
         Settling::OnSlip
     );
-    ledger.set(NetworkConditions::Fine);
+    ledger.set(Fine);
     assert_eq!(run(pump.hand_in()).waiting, 0);
     assert_eq!(
         uploaded(&ledger),
         [lines("petrol=10.02"), lines("petrol=7")]
     );
-    assert_eq!(
-        ledger.handed_in.lock().unwrap()[1].request_id(),
-        request_id(4)
-    );
+    assert_eq!(ledger.handed_in.lock()[1].request_id(), request_id(4));
 }
 
 #[test]
 fn a_settlement_survives_a_power_cut_follows_its_slip_and_is_sent_again_after_a_restore() {
     let (ledger, disk, pump) = prepared();
     ledger.restore("first", &[]);
-    let plate = || NationalId::new("PLATE", "CAB1234");
-    run(pump.sell_order(request_id(1), &order(plate(), "petrol=10"), PATIENCE)).unwrap();
-    ledger.set(NetworkConditions::Down);
-    run(pump.sell_order(request_id(2), &order(car(2), "petrol=3 oil=1"), PATIENCE)).unwrap();
+    sell_order(&pump, 1, &order(plate(), "petrol=10")).unwrap();
+    ledger.set(Down);
+    sell_order(&pump, 2, &order(car(2), "petrol=3 oil=1")).unwrap();
     assert!(message(settle(&pump, 2, None, "oil=2 petrol=3")).contains("larger"));
     assert_eq!(
         settle(&pump, 2, None, "oil=0 petrol=3").unwrap(),
@@ -395,26 +393,18 @@ fn a_settlement_survives_a_power_cut_follows_its_slip_and_is_sent_again_after_a_
         Settling::Waiting
     );
     assert!(message(settle(&pump, 1, Some(plate()), "petrol=4")).contains("settled already"));
-    assert!(!disk.bytes().windows(7).any(|bytes| bytes == b"CAB1234"));
+    assert!(!disk.contains(b"CAB1234"));
 
     disk.power_on(0);
     let pump = point_of_sale(&ledger, &disk);
-    ledger.set(NetworkConditions::NotDecided);
+    ledger.set(NotDecided);
     assert_eq!(run(pump.hand_in()).waiting, 3);
-    ledger.set(NetworkConditions::Fine);
+    ledger.set(Fine);
     for history in ["first", "second"] {
         ledger.restore(history, &[request_id(2)]);
         assert_eq!(run(pump.hand_in()).waiting, 0);
-        let sent = std::mem::take(&mut *ledger.settled.lock().unwrap());
-        let sent: Vec<_> = sent
-            .iter()
-            .map(|it| SaleLine::of_messages(&it.lines))
-            .collect();
-        assert_eq!(
-            sent,
-            [lines("petrol=4.5"), lines("petrol=3 oil=0")],
-            "{history}"
-        );
+        let expected = ["petrol=4.5", "petrol=3 oil=0"].map(lines);
+        assert_eq!(settled(&ledger), expected, "{history}");
     }
 }
 
@@ -423,22 +413,17 @@ fn a_slip_follows_what_makes_room_for_it_and_does_not_wait_for_a_failure() {
     for loses_voids in [false, true] {
         let (ledger, disk, _) = prepared();
         let at = |ms: i64| {
-            let journal = point_of_sale(&ledger, &disk).journal().clone();
-            PointOfSale::new(
-                ledger.clone(),
-                journal,
-                None,
-                env_at(1_700_000_000_000 + ms),
-            )
+            let (_, env) = TestClock::at(1_700_000_000_000 + ms);
+            PointOfSale::new(ledger.clone(), disk.journal(), None, env)
         };
-        ledger.set(NetworkConditions::Down);
+        ledger.set(Down);
         for (sale, holder, pumped) in [(1, 2, "0"), (2, 2, "4"), (3, 2, "11"), (4, 4, "5")] {
             let pump = at(sale.into());
             authorise(&pump, sale, car(holder), "petrol=20").unwrap();
             settle(&pump, sale, None, &format!("petrol={pumped}")).unwrap();
         }
-        ledger.set(NetworkConditions::Fine);
-        *ledger.loses_voids.lock().unwrap() = loses_voids;
+        ledger.set(Fine);
+        *ledger.loses_voids.lock() = loses_voids;
         let report = run(at(5).hand_in());
         assert_eq!(report.waiting, usize::from(loses_voids));
         assert_eq!(report.stopped_by.is_some(), loses_voids);
@@ -448,7 +433,7 @@ fn a_slip_follows_what_makes_room_for_it_and_does_not_wait_for_a_failure() {
         } else {
             [4, 1, 2, 3]
         };
-        let handed_in = ledger.handed_in.lock().unwrap();
+        let handed_in = ledger.handed_in.lock();
         let sales: Vec<_> = handed_in.iter().map(|it| it.request_id()).collect();
         assert_eq!(sales, expected.map(request_id));
     }
@@ -457,13 +442,11 @@ fn a_slip_follows_what_makes_room_for_it_and_does_not_wait_for_a_failure() {
 #[test]
 fn sales_are_forgotten_after_35_days_and_waiting_settlements_are_not() {
     let (ledger, disk, pump) = prepared();
-    run(pump.sell_order(request_id(1), &order(car(2), "petrol=3"), PATIENCE)).unwrap();
-    ledger.set(NetworkConditions::Down);
+    sell_order(&pump, 1, &order(car(2), "petrol=3")).unwrap();
+    ledger.set(Down);
     settle(&pump, 1, Some(car(2)), "petrol=2").unwrap();
-    let later_ms = env().unix_ms() + limits::SETTLED_KEPT_MS + 2 * limits::EXPIRY_DELAY_MS;
-    ledger.history.lock().unwrap().gateway_time_ms = Some(later_ms);
-    run(hand_in(&ledger, pump.journal(), &env_at(later_ms), || {}));
-    let slips = Slips::from_journal(&disk.bytes());
+    hand_in_after(limits::SETTLED_KEPT_MS + 2 * limits::EXPIRY_DELAY_MS, &pump);
+    let slips = disk.slips();
     assert_eq!(
         (slips.program_of(request_id(1)), slips.settlements_waiting()),
         (None, 1)
@@ -477,12 +460,10 @@ fn a_journal_gets_a_later_format_only_when_it_needs_it() {
         let checksum = crc32c::crc32c(&[11, number]).to_be_bytes();
         [&b"QSJ1\0\0\0\x02"[..], &checksum, &[11, number]].concat()
     };
-    let has = |disk: &Disk, number| disk.bytes().windows(14).any(|it| it == format(number));
-    let (ledger, disk) = (ledger(), Disk::default());
-    let shop = point_of_sale(&ledger, &disk);
-    run(shop.sell(request_id(1), &sale(), PATIENCE)).unwrap();
-    shop.sell_on_paper(request_id(2), &sale(), String::new(), false)
-        .unwrap();
+    let has = |disk: &Disk, number| disk.contains(&format(number));
+    let (_, disk, shop) = new_shop(ledger());
+    sell(&shop, 1).unwrap();
+    write_slip(&shop, 2).unwrap();
     assert!(has(&disk, 2) && !has(&disk, 3));
     run(shop.prepare("fuel".parse().unwrap(), PATIENCE)).unwrap();
     assert!(has(&disk, 3) && !has(&disk, 4));
@@ -493,11 +474,8 @@ fn a_journal_gets_a_later_format_only_when_it_needs_it() {
 /// Written by the first build with format 3. Never write it again.
 #[test]
 fn a_journal_of_format_3_opens_whole() {
-    let mut disk = Disk::default();
-    disk.append(include_bytes!("format-3.journal")).unwrap();
-    let (journal, recovery) = Journal::open(Box::new(disk)).unwrap();
-    assert_eq!(recovery, Recovery::default());
-    let slips = journal.slips();
+    let disk = Disk::with_journal(include_bytes!("format-3.journal"));
+    let slips = disk.slips();
     let slip = &slips.find(request_id(3)).unwrap().slip;
     assert_eq!(
         (slip.lines(), &*slip.message().exception),
@@ -506,20 +484,17 @@ fn a_journal_of_format_3_opens_whole() {
     let [answered, waiting] = [2, 3].map(|sale| slips.settlement(request_id(sale)).unwrap());
     assert!(answered.answer.as_ref().unwrap().settled && waiting.answer.is_none());
     assert_eq!(waiting.lines(), lines("petrol=1.25 oil=0.25"));
-    let pump = PointOfSale::new(Ledger::new(), SharedJournal::new(journal), None, env());
-    assert_eq!(
-        (left(&pump, 2), left(&pump, 4)),
-        (lines("petrol=3.25"), lines("petrol=13"))
-    );
+    let pump = point_of_sale(&Ledger::new(), &disk);
+    assert_left(&pump, ["petrol=3.25", "petrol=13"]);
 }
 
 #[test]
 fn a_sale_that_this_terminal_has_settled_authorises_nothing_more() {
-    for network in [NetworkConditions::Fine, NetworkConditions::Down] {
+    for network in [Fine, Down] {
         let (ledger, disk, pump) = prepared();
         ledger.set(network);
         authorise(&pump, 1, car(2), "petrol=10").unwrap();
-        ledger.set(NetworkConditions::Down);
+        ledger.set(Down);
         settle(&pump, 1, Some(car(2)), "petrol=4").unwrap();
 
         // After a restart. The ledger does not know of the settlement yet.
@@ -535,7 +510,7 @@ fn plate() -> NationalId {
 }
 
 /// Each with whether it is answered.
-fn open_sales(pump: &Pump) -> Vec<(u8, bool)> {
+fn open_sales(pump: &Shop) -> Vec<(u8, bool)> {
     let mut open = pump.journal().lock().slips().open_sales();
     open.sort_by_key(|it| it.sale);
     open.iter()
@@ -543,12 +518,12 @@ fn open_sales(pump: &Pump) -> Vec<(u8, bool)> {
         .collect()
 }
 
-fn problems(pump: &Pump) -> Vec<(u8, ProblemKind)> {
+fn problems(pump: &Shop) -> Vec<(u8, ProblemKind)> {
     let problems = pump.journal().lock().slips().problems().into_iter();
     problems.map(|it| (it.sale.get()[0], it.kind)).collect()
 }
 
-fn undo(pump: &Pump, sale: u8, citizen: NationalId) -> Result<UndoState, SellError> {
+fn undo(pump: &Shop, sale: u8, citizen: NationalId) -> Result<UndoState, SellError> {
     let recorded = order(citizen, "petrol=1").recorded_as(request_id(sale));
     run(pump.undo_sale(&recorded, request_id(sale + 200), PATIENCE))
 }
@@ -570,7 +545,7 @@ fn whenever_the_power_fails_a_grant_is_listed_and_can_be_settled_without_the_id(
         assert!(matches!(settling, Settling::Answered(it) if it.settled));
         assert_eq!(open_sales(&pump), []);
         assert!(!pump.journal().lock().slips().has_id_of(request_id(1)));
-        assert!(!disk.bytes().windows(7).any(|bytes| bytes == b"CAB1234"));
+        assert!(!disk.contains(b"CAB1234"));
     }
 }
 
@@ -580,14 +555,14 @@ fn a_late_settlement_becomes_a_slip_or_else_a_problem() {
     for (sale, holder) in [(1, plate()), (2, car(2)), (4, car(4))] {
         authorise(&pump, sale, holder, "petrol=10").unwrap();
     }
-    *ledger.settle_refusal.lock().unwrap() = SettleRefusal::TooLate;
+    *ledger.settle_refusal.lock() = SettleRefusal::TooLate;
     assert_eq!(settle(&pump, 1, None, "=4").unwrap(), Settling::OnSlip);
     assert!(matches!(settle(&pump, 2, None, "=0"), Ok(Settling::Answered(it)) if !it.settled));
-    ledger.set(NetworkConditions::Down);
+    ledger.set(Down);
     assert_eq!(settle(&pump, 4, None, "=0").unwrap(), Settling::Waiting);
 
     disk.power_on(0);
-    ledger.set(NetworkConditions::Fine);
+    ledger.set(Fine);
     let pump = point_of_sale(&ledger, &disk);
     assert_eq!(run(pump.hand_in()).waiting, 0);
     assert_eq!(uploaded(&ledger), [lines("petrol=4")]);
@@ -599,37 +574,26 @@ fn a_late_settlement_becomes_a_slip_or_else_a_problem() {
 #[test]
 fn a_lost_answer_to_a_customer_who_is_refused_is_settled_with_nothing() {
     let (ledger, _, pump) = prepared();
-    run(pump.sell_order(request_id(1), &order(car(2), "petrol=15"), PATIENCE)).unwrap();
-    for (sale, network) in [
-        (2, NetworkConditions::LostBack),
-        (3, NetworkConditions::LostThere),
-        (4, NetworkConditions::Down),
-    ] {
+    sell_order(&pump, 1, &order(car(2), "petrol=15")).unwrap();
+    for (sale, network) in [(2, LostBack), (3, LostThere), (4, Down)] {
         ledger.set(network);
         assert!(message(authorise(&pump, sale, car(2), "petrol=10")).contains("at most 0"));
     }
     assert_eq!(open_sales(&pump), []);
-    ledger.set(NetworkConditions::Fine);
+    ledger.set(Fine);
     assert_eq!(run(pump.hand_in()).waiting, 0);
-    let settled = ledger.settled.lock().unwrap();
-    let settled: Vec<_> = settled
-        .iter()
-        .map(|it| SaleLine::of_messages(&it.lines))
-        .collect();
-    assert_eq!(
-        (settled, problems(&pump)),
-        (vec![lines("petrol=0")], vec![])
-    );
+    assert_eq!(settled(&ledger), [lines("petrol=0")]);
+    assert_eq!(problems(&pump), []);
 }
 
 #[test]
 fn a_clerk_who_overrules_a_pump_gets_what_fits_or_else_the_largest_sale() {
     let (ledger, _, pump) = prepared();
-    ledger.set(NetworkConditions::Down);
+    ledger.set(Down);
     let mut order = order(car(3), "petrol=40");
     (order.or_less, order.override_stored_rule) = (true, true);
     for (sale, granted) in [(1, "petrol=15"), (2, "petrol=20")] {
-        run(pump.sell_order(request_id(sale), &order, PATIENCE)).unwrap();
+        sell_order(&pump, sale, &order).unwrap();
         let sold = pump.journal().lock().slips().sold_lines(request_id(sale));
         assert_eq!(sold, Some(lines(granted)));
     }
@@ -639,9 +603,9 @@ fn a_clerk_who_overrules_a_pump_gets_what_fits_or_else_the_largest_sale() {
 fn an_online_sale_is_undone_through_an_outage_and_a_power_cut() {
     let (ledger, disk, pump) = prepared();
     for sale in [2, 4, 6] {
-        run(pump.sell_order(request_id(sale), &order(car(sale), "petrol=3"), PATIENCE)).unwrap();
+        sell_order(&pump, sale, &order(car(sale), "petrol=3")).unwrap();
     }
-    ledger.set(NetworkConditions::Down);
+    ledger.set(Down);
     assert!(message(undo(&pump, 2, car(4))).contains("not the card or the ID"));
     assert_eq!(undo(&pump, 2, car(2)).unwrap(), UndoState::Waiting);
     disk.power_on(0);
@@ -650,20 +614,20 @@ fn an_online_sale_is_undone_through_an_outage_and_a_power_cut() {
         (left(&pump, 2), run(pump.hand_in()).waiting),
         (lines("petrol=15"), 1)
     );
-    ledger.set(NetworkConditions::Fine);
+    ledger.set(Fine);
     assert_eq!(run(pump.hand_in()).waiting, 0);
     assert!(!ledger.counts(request_id(2)));
     assert_eq!(left(&pump, 2), lines("petrol=15"));
 
     // A refusal is a problem only if the customer has left.
-    *ledger.refusal.lock().unwrap() = VoidRefusal::TooLate;
+    *ledger.refusal.lock() = VoidRefusal::TooLate;
     assert_eq!(
         undo(&pump, 4, car(4)).unwrap(),
         UndoState::Refused(VoidRefusal::TooLate)
     );
-    ledger.set(NetworkConditions::Down);
+    ledger.set(Down);
     undo(&pump, 6, car(6)).unwrap();
-    ledger.set(NetworkConditions::Fine);
+    ledger.set(Fine);
     assert_eq!(run(pump.hand_in()).waiting, 0);
     assert_eq!(
         problems(&pump),
@@ -675,20 +639,15 @@ fn an_online_sale_is_undone_through_an_outage_and_a_power_cut() {
 /// Written by the first build with format 4. Never write it again.
 #[test]
 fn a_journal_of_format_4_opens_whole() {
-    let (ledger, mut disk) = (ledger(), Disk::default());
-    disk.append(include_bytes!("format-4.journal")).unwrap();
-    assert_eq!(
-        Journal::open(Box::new(disk.clone())).unwrap().1,
-        Recovery::default()
+    let (ledger, disk) = (
+        ledger(),
+        Disk::with_journal(include_bytes!("format-4.journal")),
     );
     let pump = point_of_sale(&ledger, &disk);
     assert_eq!(open_sales(&pump), [(1, true), (4, true)]);
-    assert_eq!(
-        (left(&pump, 2), left(&pump, 4)),
-        (lines("petrol=12"), lines("petrol=9"))
-    );
+    assert_left(&pump, ["petrol=12", "petrol=9"]);
     assert_eq!(pump.journal().lock().slips().all_waiting(), 2);
-    ledger.set(NetworkConditions::Down);
+    ledger.set(Down);
     assert!(
         message(settle(
             &pump,
@@ -706,11 +665,11 @@ fn a_journal_of_format_4_opens_whole() {
 
 #[test]
 fn a_request_id_that_another_customer_uses_again_does_not_erase_the_first_sale() {
-    for network in [NetworkConditions::Fine, NetworkConditions::Down] {
+    for network in [Fine, Down] {
         let (ledger, _, pump) = prepared();
-        for (digit, network) in [(2, NetworkConditions::Fine), (4, network)] {
+        for (digit, network) in [(2, Fine), (4, network)] {
             ledger.set(network);
-            run(pump.sell_order(request_id(1), &order(car(digit), "petrol=6"), PATIENCE)).unwrap();
+            sell_order(&pump, 1, &order(car(digit), "petrol=6")).unwrap();
         }
         for digit in [2, 4] {
             assert_eq!(
@@ -723,7 +682,7 @@ fn a_request_id_that_another_customer_uses_again_does_not_erase_the_first_sale()
 }
 
 /// A terminal that has settled sale 2 and undone sale 4 online, and has then lost power.
-fn corrected() -> (Ledger, Disk, Pump) {
+fn corrected() -> (Ledger, Disk, Shop) {
     let (ledger, disk, pump) = prepared();
     ledger.restore("first", &[]);
     for sale in [2, 4] {
@@ -736,31 +695,25 @@ fn corrected() -> (Ledger, Disk, Pump) {
     (ledger, disk, pump)
 }
 
-fn hand_in_after(later_ms: i64, ledger: &Ledger, pump: &Pump) -> HandInReport {
-    let now_ms = env().unix_ms() + later_ms;
-    ledger.history.lock().unwrap().gateway_time_ms = Some(now_ms);
-    run(hand_in(ledger, pump.journal(), &env_at(now_ms), || {}))
-}
-
 const CORRECTION_GONE_MS: i64 = limits::CORRECTION_KEPT_MS + 2 * limits::EXPIRY_DELAY_MS;
 
 #[test]
 fn acknowledged_corrections_are_sent_again_after_each_restore_until_they_expire() {
     let (ledger, disk, pump) = corrected();
-    let first = ledger.settled.lock().unwrap().remove(0);
+    let first = ledger.settled.lock().remove(0);
     for history in ["second", "third"] {
         ledger.restore(history, &[]);
-        ledger.voided.lock().unwrap().clear();
+        ledger.voided.lock().clear();
         let report = run(pump.hand_in());
         assert_eq!((report.corrections.len(), report.waiting), (2, 0));
-        assert_eq!(ledger.settled.lock().unwrap().remove(0), first);
+        assert_eq!(ledger.settled.lock().remove(0), first);
         assert!(!ledger.counts(request_id(4)));
         assert_eq!(problems(&pump), []);
     }
     let id = first.sealed_citizen.unwrap().sealed;
-    let has_id = || disk.bytes().windows(id.len()).any(|it| it == &id[..]);
+    let has_id = || disk.contains(&id);
     assert!(has_id());
-    hand_in_after(CORRECTION_GONE_MS, &ledger, &pump);
+    hand_in_after(CORRECTION_GONE_MS, &pump);
     assert!(!has_id());
     ledger.restore("fourth", &[]);
     assert!(run(pump.hand_in()).corrections.is_empty());
@@ -770,21 +723,15 @@ fn acknowledged_corrections_are_sent_again_after_each_restore_until_they_expire(
 fn a_terminal_that_was_off_during_a_restore_still_has_its_corrections() {
     let (ledger, disk, pump) = corrected();
     ledger.restore("second", &[]);
-    ledger.set(NetworkConditions::Down);
-    assert_eq!(
-        hand_in_after(5 * CORRECTION_GONE_MS, &ledger, &pump).waiting,
-        2
-    );
+    ledger.set(Down);
+    assert_eq!(hand_in_after(5 * CORRECTION_GONE_MS, &pump).waiting, 2);
 
-    ledger.set(NetworkConditions::Fine);
-    *ledger.settle_refusal.lock().unwrap() = SettleRefusal::TooLate;
-    *ledger.refusal.lock().unwrap() = VoidRefusal::TooLate;
+    ledger.set(Fine);
+    *ledger.settle_refusal.lock() = SettleRefusal::TooLate;
+    *ledger.refusal.lock() = VoidRefusal::TooLate;
     let pump = point_of_sale(&ledger, &disk);
     for _ in 0..2 {
-        assert_eq!(
-            hand_in_after(5 * CORRECTION_GONE_MS, &ledger, &pump).waiting,
-            0
-        );
+        assert_eq!(hand_in_after(5 * CORRECTION_GONE_MS, &pump).waiting, 0);
         assert_eq!(uploaded(&ledger), [lines("petrol=4")]);
         assert_eq!(
             problems(&pump),

@@ -3,14 +3,14 @@
 use quorate_client::{NationalId, Proxy, SaleRequest};
 use quorate_proto::{
     time::timestamp,
-    v1::{AllowedProxy, DayDigits, Decision, DenialReason, LimitByBirthYear, RulePeriod, Verdict},
+    v1::{
+        AllowedProxy, DayDigits, Decision, DenialReason, Limit, LimitByBirthYear, RulePeriod,
+        Standing, Verdict,
+    },
 };
-use quorate_terminal::{Objection, Review, Sold, hand_in, limits};
+use quorate_terminal::{Objection, Review, Sold, limits};
 
-use crate::{
-    PATIENCE, env_at, point_of_sale, run,
-    support::{Disk, Ledger, NUMBER, NetworkConditions, env, request_id, sale, two_a_week},
-};
+use crate::support::{NetworkConditions::*, *};
 
 /// Born in 1983, and in 2011.
 const ADULT: &str = "830101-1234561";
@@ -18,14 +18,13 @@ const CHILD: &str = "110101-3234565";
 
 /// The review of a sale on paper, after a restart. The terminal has learnt the rule from a sale to somebody else.
 fn review(period: &RulePeriod, sale: &SaleRequest) -> Review {
-    let ledger = Ledger {
-        periods: vec![period.clone()],
+    let periods = vec![period.clone()];
+    let (ledger, disk, shop) = new_shop(Ledger {
+        periods,
         ..Ledger::new()
-    };
-    let disk = Disk::default();
-    let other = sale_to("850504-1991415", 1, None);
-    run(point_of_sale(&ledger, &disk).sell(request_id(1), &other, PATIENCE)).unwrap();
-    ledger.set(NetworkConditions::Down);
+    });
+    sell_order(&shop, 1, &newcomer()).unwrap();
+    ledger.set(Down);
     let shop = point_of_sale(&ledger, &disk);
     let sold = run(shop.sell(request_id(2), sale, PATIENCE));
     let review = shop.review_order(&sale.clone().into(), Some(request_id(2)));
@@ -78,7 +77,7 @@ fn the_stored_rule_refuses_what_the_ledger_would_deny() {
         (ADULT, 2, None, &[]),
         ("830101-1234562", 2, None, &[CheckDigit]),
         (NUMBER, 2, None, &[NotTheirDay]),
-        (ADULT, 3, None, &[OverLimit(2)]),
+        (ADULT, 3, None, &[OverAmount("2".parse().unwrap())]),
         (CHILD, 4, Some(("age", ADULT)), &[]),
         (
             CHILD,
@@ -127,34 +126,20 @@ fn earlier_sales_count_until_their_window_ends_and_leave_no_id() {
     };
     let one_left = Objection::OverAmount("1".parse().unwrap());
     for (period, expected) in [
-        (two_a_week(), one_left),
-        (single_visit, Objection::AlreadyVisited),
+        (two_a_week(), vec![one_left]),
+        (single_visit, vec![Objection::AlreadyVisited, one_left]),
     ] {
-        let period = RulePeriod {
-            window_start: period.start,
-            ..period
-        };
-        let ledger = Ledger {
-            periods: vec![period],
-            ..Ledger::new()
-        };
-        let disk = Disk::default();
-        let one = sale_to(ADULT, 1, None);
-        run(point_of_sale(&ledger, &disk).sell(request_id(1), &one, PATIENCE)).unwrap();
+        let (ledger, disk, shop) = new_shop(Ledger::counting(period));
+        sell_order(&shop, 1, &sale_to(ADULT, 1, None).into()).unwrap();
         disk.power_on(0);
         let shop = point_of_sale(&ledger, &disk);
         let objections = |number| shop.review(&sale_to(number, 2, None)).objections;
-        assert_eq!(
-            (objections(ADULT), objections(CHILD)),
-            (vec![expected], vec![])
-        );
-        assert!(!disk.bytes().windows(7).any(|it| it == b"1234561"));
+        assert_eq!((objections(ADULT), objections(CHILD)), (expected, vec![]));
+        assert!(!disk.contains(b"1234561"));
 
-        let later_ms = env().unix_ms() + limits::SETTLED_KEPT_MS + 2 * limits::EXPIRY_DELAY_MS;
-        ledger.history.lock().unwrap().gateway_time_ms = Some(later_ms);
-        run(hand_in(&ledger, shop.journal(), &env_at(later_ms), || {}));
+        hand_in_after(limits::SETTLED_KEPT_MS + 2 * limits::EXPIRY_DELAY_MS, &shop);
         assert_eq!(objections(ADULT), []);
-        assert!(!disk.bytes().windows(16).any(|it| it == request_id(1).get()));
+        assert!(!disk.contains(&request_id(1).get()));
     }
 }
 
@@ -173,10 +158,18 @@ fn a_refusal_under_a_rolling_window_holds_until_the_next_possible_sale() {
         periods: (0..14).map(period).collect(),
         denial: Some(Verdict {
             decision: Decision::Denied.into(),
-            limit: 2,
             decided_at: day(0),
-            window_start: day(-6),
-            next_eligible_time: day(3),
+            allowances: vec![Standing {
+                limit: Some(Limit {
+                    amount: "2".to_owned(),
+                    ..Limit::default()
+                }),
+                allowed: "2".to_owned(),
+                remaining: "0".to_owned(),
+                window_start: day(-6),
+                window_end: day(3),
+                tightest: false,
+            }],
             ..Verdict::default()
         }),
         ..Ledger::new()
@@ -190,10 +183,9 @@ fn a_refusal_under_a_rolling_window_holds_until_the_next_possible_sale() {
     let is_refused = [0, 1, 2, 3].map(|number| {
         // An hour later, whatever the time that the answer has taken.
         let at_ms = now_ms + number * DAY_MS + 3_600_000;
-        let review =
-            journal
-                .slips()
-                .review_order(&sale.clone().into(), None, &ledger.identity, at_ms);
+        let review = journal
+            .slips()
+            .review_order(&sale.clone().into(), None, &IDENTITY, at_ms);
         !review.objections.is_empty()
     });
     assert_eq!(is_refused, [true, true, true, false]);
@@ -204,7 +196,7 @@ fn the_default_program_is_remembered() {
     let (ledger, disk) = (Ledger::new(), Disk::default());
     let default = |disk| run(point_of_sale(&ledger, disk).default_program(PATIENCE)).unwrap();
     assert_eq!(default(&disk), Some(sale().program));
-    ledger.set(NetworkConditions::Down);
+    ledger.set(Down);
     assert_eq!(default(&disk), Some(sale().program));
     assert_eq!(default(&Disk::default()), None);
 }

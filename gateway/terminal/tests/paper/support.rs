@@ -3,15 +3,16 @@
 use std::{
     collections::{BTreeMap, BTreeSet},
     io,
-    sync::{Arc, Mutex},
+    sync::{Arc, LazyLock},
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use quorate_client::{
     DeviceKey, KnownHistory, NationalId, Order, Outage, ReadError, Rejection, SaleRequest,
     SessionError, SignedSlip, TerminalIdentity, WriteError,
 };
-use quorate_link::{Env, SealingKey, SealingSecret};
+use quorate_link::{BoxFuture, Clock, Env, SealingKey, SealingSecret};
 use quorate_proto::{
     ids::{DeviceId, HistoryId, ProgramId, RequestId, SiteCode},
     status::ErrorReason,
@@ -22,8 +23,12 @@ use quorate_proto::{
         UploadSlipsResponse, Verdict, VoidRefusal, VoidRequest, VoidResponse,
     },
 };
-use quorate_terminal::{Online, file::JournalFile};
+use quorate_terminal::{
+    HandInReport, Journal, Online, PaperReceipt, PointOfSale, Recovery, SellError, SharedJournal,
+    Slips, Sold, file::JournalFile, hand_in,
+};
 
+pub(crate) const PATIENCE: Duration = Duration::from_secs(1);
 pub(crate) const NUMBER: &str = "900101-1234568";
 
 pub(crate) fn sale() -> SaleRequest {
@@ -31,17 +36,21 @@ pub(crate) fn sale() -> SaleRequest {
     SaleRequest::new(citizen, ProgramId::parse("mask").unwrap(), 2)
 }
 
+/// The same goods for another customer.
+pub(crate) fn newcomer() -> Order {
+    let citizen = NationalId::new(NationalId::KR_RRN, "850504-1991415");
+    SaleRequest { citizen, ..sale() }.into()
+}
+
 pub(crate) fn request_id(number: u8) -> RequestId {
     RequestId::from_bytes([number; 16]).unwrap()
 }
 
-pub(crate) fn identity() -> TerminalIdentity {
-    TerminalIdentity {
-        site: SiteCode::parse("P-0001").unwrap(),
-        device: DeviceId::parse("till-1").unwrap(),
-        key: DeviceKey::from_seed(&[5; 32]),
-    }
-}
+pub(crate) static IDENTITY: LazyLock<TerminalIdentity> = LazyLock::new(|| TerminalIdentity {
+    site: SiteCode::parse("P-0001").unwrap(),
+    device: DeviceId::parse("till-1").unwrap(),
+    key: DeviceKey::from_seed(&[5; 32]),
+});
 
 pub(crate) fn sealing_key() -> SealingKey {
     SealingSecret::from_bytes(&[6; 32]).public().clone()
@@ -59,9 +68,10 @@ pub(crate) fn two_a_week() -> RulePeriod {
 }
 
 /// What happens to a call.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum NetworkConditions {
     /// It is carried out and answered.
+    #[default]
     Fine,
     /// No gateway can be reached.
     Down,
@@ -76,9 +86,12 @@ pub(crate) enum NetworkConditions {
 }
 
 /// The gateway, and how often it recorded each sale.
-#[derive(Clone)]
+#[derive(Clone, Default)]
 pub(crate) struct Ledger {
-    pub(crate) identity: TerminalIdentity,
+    /// Takes the place of the usual identity.
+    pub(crate) identity: Option<TerminalIdentity>,
+    /// The answer to every sale.
+    pub(crate) error: Option<WriteError>,
     pub(crate) network: Arc<Mutex<NetworkConditions>>,
     pub(crate) recorded: Arc<Mutex<BTreeMap<RequestId, u32>>>,
     /// Slips in the order in which they arrived, with repetitions.
@@ -98,7 +111,7 @@ pub(crate) struct Ledger {
     pub(crate) refusal: Arc<Mutex<VoidRefusal>>,
     pub(crate) loses_voids: Arc<Mutex<bool>>,
     pub(crate) periods: Vec<RulePeriod>,
-    /// As the terminal knows it. The default is that of an earlier release.
+    /// As the terminal knows it. By default it knows none.
     pub(crate) history: Arc<Mutex<KnownHistory>>,
     /// The history that the terminal learns during its next upload, when its session is refused.
     pub(crate) unnoticed: Arc<Mutex<Option<HistoryId>>>,
@@ -113,52 +126,43 @@ pub(crate) struct Ledger {
 impl Ledger {
     pub(crate) fn new() -> Self {
         Self {
-            identity: identity(),
-            network: Arc::new(Mutex::new(NetworkConditions::Fine)),
-            recorded: Arc::default(),
-            handed_in: Arc::default(),
             key: Some(sealing_key()),
-            rejection: Arc::new(Mutex::new(SlipRejection::Unspecified)),
-            patience: Arc::default(),
-            round_trip: None,
-            upload_delay: Arc::default(),
-            now_ms: None,
-            denial: None,
-            voided: Arc::default(),
-            refusal: Arc::default(),
-            loses_voids: Arc::default(),
             periods: vec![two_a_week()],
-            history: Arc::default(),
-            unnoticed: Arc::default(),
-            extended: None,
-            settled: Arc::default(),
-            settle_refusal: Arc::default(),
+            ..Self::default()
+        }
+    }
+
+    /// With a rule under which earlier sales count.
+    pub(crate) fn counting(mut period: RulePeriod) -> Self {
+        period.window_start = period.start;
+        Self {
+            periods: vec![period],
+            ..Self::new()
         }
     }
 
     /// Starts another history, without these sales and their voids.
     pub(crate) fn restore(&self, history: &str, lost: &[RequestId]) {
-        self.history.lock().unwrap().id = HistoryId::parse(history).ok();
-        self.handed_in.lock().unwrap().clear();
+        self.history.lock().id = HistoryId::parse(history).ok();
+        self.handed_in.lock().clear();
         for sale in lost {
-            self.recorded.lock().unwrap().remove(sale);
-            self.voided.lock().unwrap().remove(sale);
+            self.recorded.lock().remove(sale);
+            self.voided.lock().remove(sale);
         }
     }
 
     /// Whether the sale is recorded and not undone.
     pub(crate) fn counts(&self, sale: RequestId) -> bool {
-        self.recorded.lock().unwrap().contains_key(&sale)
-            && !self.voided.lock().unwrap().contains(&sale)
+        self.recorded.lock().contains_key(&sale) && !self.voided.lock().contains(&sale)
     }
 
     pub(crate) fn set(&self, network: NetworkConditions) {
-        *self.network.lock().unwrap() = network;
+        *self.network.lock() = network;
     }
 
     /// True if it is new.
     fn record_once(&self, request_id: RequestId) -> bool {
-        let mut recorded = self.recorded.lock().unwrap();
+        let mut recorded = self.recorded.lock();
         let new = !recorded.contains_key(&request_id);
         recorded.entry(request_id).or_insert(1);
         new
@@ -166,11 +170,7 @@ impl Ledger {
 }
 
 fn revoked() -> SessionError {
-    SessionError::Rejected(Rejection {
-        reason: Some(ErrorReason::DeviceRevoked),
-        message: "the device is revoked".to_owned(),
-        field: None,
-    })
+    SessionError::Rejected(Rejection::new(ErrorReason::DeviceRevoked, "revoked"))
 }
 
 fn outage() -> Outage {
@@ -184,7 +184,7 @@ fn outage() -> Outage {
 
 impl Online for Ledger {
     fn identity(&self) -> &TerminalIdentity {
-        &self.identity
+        self.identity.as_ref().unwrap_or(&IDENTITY)
     }
 
     fn sealing_key(&self) -> Option<SealingKey> {
@@ -196,21 +196,23 @@ impl Online for Ledger {
     }
 
     fn upload_delay(&self) -> Duration {
-        *self.upload_delay.lock().unwrap()
+        *self.upload_delay.lock()
     }
 
-    async fn record(
+    /// Grants every line in full.
+    async fn record_order(
         &self,
         request_id: RequestId,
-        _: &SaleRequest,
+        order: &Order,
         time_limit: Duration,
     ) -> Result<RecordResponse, WriteError> {
-        self.patience.lock().unwrap().push(time_limit);
+        self.patience.lock().push(time_limit);
+        self.error.clone().map_or(Ok(()), Err)?;
         let unknown = WriteError::OutcomeUnknown {
             request_id,
             cause: "the line went dead".to_owned(),
         };
-        let network = *self.network.lock().unwrap();
+        let network = *self.network.lock();
         match network {
             NetworkConditions::Down => return Err(WriteError::Unavailable(outage())),
             NetworkConditions::Revoked => return Err(WriteError::Session(revoked())),
@@ -226,8 +228,16 @@ impl Online for Ledger {
             decided_at: self.now_ms.map(timestamp),
             ..Verdict::default()
         };
+        let mut verdict = self.denial.clone().unwrap_or(grant);
+        verdict
+            .lines
+            .extend(order.lines.iter().map(|line| LineBalance {
+                product: line.to_message().product,
+                quantity: line.quantity.to_string(),
+                remaining: String::new(),
+            }));
         Ok(RecordResponse {
-            verdict: Some(self.denial.clone().unwrap_or(grant)),
+            verdict: Some(verdict),
             request_id: request_id.to_string(),
             repeated_answer: !new,
             ..RecordResponse::default()
@@ -240,15 +250,15 @@ impl Online for Ledger {
         _: Duration,
         answered: &mut (dyn FnMut(RequestId, UploadSlipsResponse) + Send),
     ) -> Result<(), ReadError> {
-        let network = *self.network.lock().unwrap();
+        let network = *self.network.lock();
         if matches!(
             network,
             NetworkConditions::Down | NetworkConditions::LostThere
         ) {
             return Err(ReadError::Unavailable(outage()));
         }
-        if let Some(history) = self.unnoticed.lock().unwrap().take() {
-            self.history.lock().unwrap().id = Some(history);
+        if let Some(history) = self.unnoticed.lock().take() {
+            self.history.lock().id = Some(history);
         }
         // In any order: here the newest first.
         for slip in slips.iter().rev() {
@@ -256,8 +266,8 @@ impl Online for Ledger {
             let outcome = if network == NetworkConditions::NotDecided {
                 SlipOutcome::NotDecided
             } else {
-                self.handed_in.lock().unwrap().push(slip.clone());
-                rejection = *self.rejection.lock().unwrap();
+                self.handed_in.lock().push(slip.clone());
+                rejection = *self.rejection.lock();
                 if rejection != SlipRejection::Unspecified {
                     SlipOutcome::Rejected
                 } else if self.record_once(slip.request_id()) {
@@ -278,7 +288,6 @@ impl Online for Ledger {
                 undone_at: self
                     .voided
                     .lock()
-                    .unwrap()
                     .get(&slip.request_id())
                     .map(|_| timestamp(1)),
                 ..UploadSlipsResponse::default()
@@ -294,16 +303,14 @@ impl Online for Ledger {
         request: VoidRequest,
         _: Duration,
     ) -> Result<VoidResponse, WriteError> {
-        if *self.network.lock().unwrap() != NetworkConditions::Fine
-            || *self.loses_voids.lock().unwrap()
-        {
+        if *self.network.lock() != NetworkConditions::Fine || *self.loses_voids.lock() {
             return Err(WriteError::Unavailable(outage()));
         }
         let sale = RequestId::parse(&request.sale_request_id).unwrap();
-        let mut refusal = *self.refusal.lock().unwrap();
-        if !self.recorded.lock().unwrap().contains_key(&sale) {
+        let mut refusal = *self.refusal.lock();
+        if !self.recorded.lock().contains_key(&sale) {
             refusal = VoidRefusal::SaleNotFound;
-        } else if refusal == VoidRefusal::Unspecified && !self.voided.lock().unwrap().insert(sale) {
+        } else if refusal == VoidRefusal::Unspecified && !self.voided.lock().insert(sale) {
             refusal = VoidRefusal::AlreadyVoided;
         }
         Ok(VoidResponse {
@@ -315,10 +322,10 @@ impl Online for Ledger {
     }
 
     async fn read_programs(&self, _: Duration) -> Result<Vec<ProgramSummary>, ReadError> {
-        if *self.network.lock().unwrap() == NetworkConditions::Down {
+        if *self.network.lock() == NetworkConditions::Down {
             return Err(ReadError::Session(SessionError::Unavailable(outage())));
         }
-        if *self.network.lock().unwrap() == NetworkConditions::Revoked {
+        if *self.network.lock() == NetworkConditions::Revoked {
             return Err(ReadError::Session(revoked()));
         }
         let summary = |id: &str| ProgramSummary {
@@ -336,42 +343,22 @@ impl Online for Ledger {
         self.extended.iter().map(|(_, key)| *key).collect()
     }
 
-    /// Grants every line in full.
-    async fn record_order(
-        &self,
-        request_id: RequestId,
-        order: &Order,
-        time_limit: Duration,
-    ) -> Result<RecordResponse, WriteError> {
-        let mut recorded = self.record(request_id, &order.sale, time_limit).await?;
-        let lines = order.lines.iter().map(|line| LineBalance {
-            product: line.to_message().product,
-            quantity: line.quantity.to_string(),
-            remaining: String::new(),
-        });
-        recorded.verdict.as_mut().unwrap().lines = lines.collect();
-        Ok(recorded)
-    }
-
     async fn settle(
         &self,
         request_id: RequestId,
         request: SettleRequest,
         _: Duration,
     ) -> Result<SettleResponse, WriteError> {
-        if *self.network.lock().unwrap() != NetworkConditions::Fine {
+        if *self.network.lock() != NetworkConditions::Fine {
             return Err(WriteError::Unavailable(outage()));
         }
         assert!(request.citizen.is_some() != request.sealed_citizen.is_some());
-        let mut refusal = *self.settle_refusal.lock().unwrap();
+        let mut refusal = *self.settle_refusal.lock();
         if !self.counts(RequestId::parse(&request.sale_request_id).unwrap()) {
             refusal = SettleRefusal::SaleNotFound;
         }
         let settled = refusal == SettleRefusal::Unspecified;
-        self.settled
-            .lock()
-            .unwrap()
-            .extend(settled.then_some(request));
+        self.settled.lock().extend(settled.then_some(request));
         Ok(SettleResponse {
             request_id: request_id.to_string(),
             settled,
@@ -388,7 +375,7 @@ impl Online for Ledger {
     }
 
     fn history(&self) -> KnownHistory {
-        *self.history.lock().unwrap()
+        *self.history.lock()
     }
 }
 
@@ -409,23 +396,44 @@ struct DiskState {
 }
 
 impl Disk {
+    /// A disk with a journal that must open whole.
+    pub(crate) fn with_journal(bytes: &[u8]) -> Self {
+        let mut disk = Self::default();
+        disk.replace(bytes).unwrap();
+        let (_, recovery) = Journal::open(Box::new(disk.clone())).unwrap();
+        assert_eq!(recovery, Recovery::default());
+        disk
+    }
+
+    pub(crate) fn journal(&self) -> SharedJournal {
+        SharedJournal::new(Journal::open(Box::new(self.clone())).unwrap().0)
+    }
+
+    pub(crate) fn slips(&self) -> Slips {
+        Slips::from_journal(&self.bytes())
+    }
+
+    pub(crate) fn contains(&self, part: &[u8]) -> bool {
+        self.bytes().windows(part.len()).any(|bytes| bytes == part)
+    }
+
     /// The power goes in the middle of this operation, counted from 0.
     pub(crate) fn fail_at(&self, operation: usize) {
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.lock();
         (state.operations, state.fails_at) = (0, Some(operation));
     }
 
     pub(crate) fn operations(&self) -> usize {
-        self.state.lock().unwrap().operations
+        self.state.lock().operations
     }
 
     pub(crate) fn bytes(&self) -> Vec<u8> {
-        self.state.lock().unwrap().seen.clone()
+        self.state.lock().seen.clone()
     }
 
     /// Power comes back. Of what was not synced, the first `survives` bytes are there.
     pub(crate) fn power_on(&self, survives: usize) {
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.lock();
         if state.seen.len() > state.durable.len() && state.seen.starts_with(&state.durable) {
             let end = state.seen.len().min(state.durable.len() + survives);
             state.durable = state.seen[..end].to_vec();
@@ -450,7 +458,7 @@ fn off() -> io::Error {
 
 impl JournalFile for Disk {
     fn read(&mut self) -> io::Result<Vec<u8>> {
-        let state = self.state.lock().unwrap();
+        let state = self.state.lock();
         if state.off {
             Err(off())
         } else {
@@ -459,7 +467,7 @@ impl JournalFile for Disk {
     }
 
     fn append(&mut self, bytes: &[u8]) -> io::Result<()> {
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.lock();
         let was_off = state.off;
         let on = state.on();
         if !was_off {
@@ -469,7 +477,7 @@ impl JournalFile for Disk {
     }
 
     fn sync(&mut self) -> io::Result<()> {
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.lock();
         if !state.on() {
             return Err(off());
         }
@@ -478,7 +486,7 @@ impl JournalFile for Disk {
     }
 
     fn truncate(&mut self, length: u64) -> io::Result<()> {
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.lock();
         if !state.on() {
             return Err(off());
         }
@@ -488,7 +496,7 @@ impl JournalFile for Disk {
     }
 
     fn replace(&mut self, bytes: &[u8]) -> io::Result<()> {
-        let mut state = self.state.lock().unwrap();
+        let mut state = self.state.lock();
         // Interrupted: the old bytes stay, as `rename` guarantees.
         if !state.on() {
             return Err(off());
@@ -501,4 +509,85 @@ impl JournalFile for Disk {
 
 pub(crate) fn env() -> Env {
     Env::system()
+}
+
+/// A wall clock that the test sets, in Unix milliseconds.
+#[derive(Default)]
+pub(crate) struct TestClock {
+    pub(crate) wall_ms: Mutex<i64>,
+    /// The time that has really passed, if the machine counts it.
+    pub(crate) since_boot: Mutex<Option<Duration>>,
+}
+
+impl TestClock {
+    pub(crate) fn at(now_ms: i64) -> (Arc<Self>, Env) {
+        let (clock, mut env) = (Arc::<Self>::default(), env());
+        (*clock.wall_ms.lock(), env.clock) = (now_ms, clock.clone());
+        (clock, env)
+    }
+}
+
+impl Clock for TestClock {
+    fn unix_ms(&self) -> i64 {
+        *self.wall_ms.lock()
+    }
+
+    fn monotonic(&self) -> Duration {
+        Duration::from_millis(self.unix_ms().unsigned_abs())
+    }
+
+    fn since_boot(&self) -> Option<Duration> {
+        *self.since_boot.lock()
+    }
+
+    fn sleep(&self, duration: Duration) -> BoxFuture<'static, ()> {
+        env().clock.sleep(duration)
+    }
+}
+
+pub(crate) type Shop = PointOfSale<Ledger>;
+
+pub(crate) fn run<T>(future: impl Future<Output = T>) -> T {
+    let mut runtime = tokio::runtime::Builder::new_current_thread();
+    runtime.enable_all().build().unwrap().block_on(future)
+}
+
+/// Starts the terminal's program.
+pub(crate) fn point_of_sale(ledger: &Ledger, disk: &Disk) -> Shop {
+    PointOfSale::new(ledger.clone(), disk.journal(), None, env())
+}
+
+/// A terminal with an empty journal.
+pub(crate) fn new_shop(ledger: Ledger) -> (Ledger, Disk, Shop) {
+    let disk = Disk::default();
+    let shop = point_of_sale(&ledger, &disk);
+    (ledger, disk, shop)
+}
+
+/// Sells [`sale`] under this request id.
+pub(crate) fn sell(shop: &Shop, number: u8) -> Result<Sold, SellError> {
+    run(shop.sell(request_id(number), &sale(), PATIENCE))
+}
+
+pub(crate) fn sell_order(shop: &Shop, number: u8, order: &Order) -> Result<Sold, SellError> {
+    run(shop.sell_order(request_id(number), order, PATIENCE))
+}
+
+pub(crate) fn write_slip(shop: &Shop, number: u8) -> Result<PaperReceipt, SellError> {
+    shop.sell_on_paper(request_id(number), &sale(), String::new(), false)
+}
+
+pub(crate) fn write_order(
+    shop: &Shop,
+    number: u8,
+    order: &Order,
+) -> Result<PaperReceipt, SellError> {
+    shop.sell_order_on_paper(request_id(number), order, String::new(), false)
+}
+
+/// Uploads when this machine's clock and the gateway's show that so much time has passed.
+pub(crate) fn hand_in_after(later_ms: i64, shop: &Shop) -> HandInReport {
+    let (_, env) = TestClock::at(env().unix_ms() + later_ms);
+    shop.online().history.lock().gateway_time_ms = Some(env.unix_ms());
+    run(hand_in(shop.online(), shop.journal(), &env, || {}))
 }

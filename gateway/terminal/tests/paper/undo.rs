@@ -2,36 +2,20 @@
 
 use quorate_client::new_request_id;
 use quorate_proto::v1::{SlipRejection, VoidRefusal};
-use quorate_terminal::{
-    Journal, Objection, Recovery, SellError, Slips, UndoError, UndoState, file::JournalFile as _,
-    hand_in, limits,
-};
+use quorate_terminal::{Objection, SellError, UndoError, UndoState, limits};
 
-use crate::{
-    PATIENCE, point_of_sale, run,
-    support::{Disk, Ledger, NetworkConditions, env, request_id, sale},
-};
+use crate::support::{NetworkConditions::*, *};
 
-const FAULTS: [NetworkConditions; 4] = [
-    NetworkConditions::Down,
-    NetworkConditions::LostThere,
-    NetworkConditions::LostBack,
-    NetworkConditions::NotDecided,
-];
-
-fn slips_on(disk: &Disk) -> Slips {
-    Slips::from_journal(&disk.bytes())
-}
+const FAULTS: [NetworkConditions; 4] = [Down, LostThere, LostBack, NotDecided];
 
 #[test]
 fn an_undone_slip_ends_as_undone_after_any_lost_message_and_any_loss_of_power() {
     let (sold, kept, void) = (request_id(1), request_id(2), request_id(3));
     for at_sale in FAULTS {
-        for at_upload in FAULTS.into_iter().chain([NetworkConditions::Fine]) {
+        for at_upload in FAULTS.into_iter().chain([Fine]) {
             for power_fails_at in 0..12 {
                 let case = format!("{at_sale:?}, {at_upload:?}, operation {power_fails_at}");
-                let (ledger, disk) = (Ledger::new(), Disk::default());
-                let shop = point_of_sale(&ledger, &disk);
+                let (ledger, disk, shop) = new_shop(Ledger::new());
                 ledger.set(at_sale);
                 run(shop.sell(sold, &sale(), PATIENCE)).unwrap();
                 run(shop.sell(kept, &sale(), PATIENCE)).unwrap();
@@ -39,16 +23,16 @@ fn an_undone_slip_ends_as_undone_after_any_lost_message_and_any_loss_of_power() 
                 ledger.set(at_upload);
                 disk.fail_at(power_fails_at);
                 let is_acknowledged = run(shop.undo(sold, void, PATIENCE)).is_ok();
-                run(hand_in(&ledger, shop.journal(), &env(), || {}));
+                run(shop.hand_in());
 
                 disk.power_on(0);
-                ledger.set(NetworkConditions::Fine);
+                ledger.set(Fine);
                 let shop = point_of_sale(&ledger, &disk);
-                let report = run(hand_in(&ledger, shop.journal(), &env(), || {}));
+                let report = run(shop.hand_in());
                 assert_eq!(report.waiting, 0, "{case}");
                 assert_eq!(ledger.counts(sold), !is_acknowledged, "{case}");
                 assert!(ledger.counts(kept), "{case}");
-                let state = slips_on(&disk).undo_state(sold);
+                let state = disk.slips().undo_state(sold);
                 assert_eq!(
                     state,
                     is_acknowledged.then_some(UndoState::Undone),
@@ -67,68 +51,57 @@ fn a_slip_that_can_never_be_recorded_stops_waiting_when_it_is_undone() {
         // Another gateway may have the key, and may be recording an earlier upload.
         (SlipRejection::UnreadableId, UndoState::Waiting),
     ] {
-        let (ledger, disk) = (Ledger::new(), Disk::default());
-        let shop = point_of_sale(&ledger, &disk);
-        *ledger.rejection.lock().unwrap() = rejection;
-        shop.sell_on_paper(request_id(1), &sale(), String::new(), false)
-            .unwrap();
+        let (ledger, _, shop) = new_shop(Ledger::new());
+        *ledger.rejection.lock() = rejection;
+        write_slip(&shop, 1).unwrap();
         assert_eq!(
             run(shop.undo(request_id(1), request_id(2), PATIENCE)).unwrap(),
             state
         );
 
-        *ledger.rejection.lock().unwrap() = SlipRejection::Unspecified;
-        assert_eq!(
-            run(hand_in(&ledger, shop.journal(), &env(), || {})).waiting,
-            0
-        );
+        *ledger.rejection.lock() = SlipRejection::Unspecified;
+        assert_eq!(run(shop.hand_in()).waiting, 0);
         assert!(!ledger.counts(request_id(1)), "{rejection:?}");
     }
 }
 
 #[test]
 fn a_void_does_not_hit_another_sale_with_the_same_request_id() {
-    let (ledger, disk) = (Ledger::new(), Disk::default());
-    let shop = point_of_sale(&ledger, &disk);
-    run(shop.sell(request_id(1), &sale(), PATIENCE)).unwrap();
-    shop.sell_on_paper(request_id(1), &sale(), String::new(), false)
-        .unwrap();
-    *ledger.rejection.lock().unwrap() = SlipRejection::RequestIdConflict;
+    let (ledger, _, shop) = new_shop(Ledger::new());
+    sell(&shop, 1).unwrap();
+    write_slip(&shop, 1).unwrap();
+    *ledger.rejection.lock() = SlipRejection::RequestIdConflict;
     run(shop.undo(request_id(1), request_id(2), PATIENCE)).unwrap();
     assert!(ledger.counts(request_id(1)));
 }
 
 #[test]
 fn a_refused_void_is_shown_and_can_be_tried_again() {
-    let (ledger, disk) = (Ledger::new(), Disk::default());
-    let shop = point_of_sale(&ledger, &disk);
+    let (ledger, disk, shop) = new_shop(Ledger::new());
     let undo = |void| run(shop.undo(request_id(1), request_id(void), PATIENCE));
     assert!(matches!(undo(2), Err(UndoError::NoSlip)));
-    shop.sell_on_paper(request_id(1), &sale(), String::new(), false)
-        .unwrap();
+    write_slip(&shop, 1).unwrap();
     assert!(matches!(undo(1), Err(UndoError::SameRequestId)));
 
-    *ledger.refusal.lock().unwrap() = VoidRefusal::TooManyToday;
+    *ledger.refusal.lock() = VoidRefusal::TooManyToday;
     assert_eq!(
         undo(2).unwrap(),
         UndoState::Refused(VoidRefusal::TooManyToday)
     );
-    assert_eq!(slips_on(&disk).waiting(), 0);
-    *ledger.refusal.lock().unwrap() = VoidRefusal::Unspecified;
+    assert_eq!(disk.slips().waiting(), 0);
+    *ledger.refusal.lock() = VoidRefusal::Unspecified;
     assert_eq!(undo(3).unwrap(), UndoState::Undone);
 
-    let again = run(shop.sell(request_id(1), &sale(), PATIENCE));
+    let again = sell(&shop, 1);
     assert!(matches!(again, Err(SellError::Refused(_))));
 }
 
 #[test]
 fn compaction_keeps_a_void_that_waits() {
-    let (ledger, disk) = (Ledger::new(), Disk::default());
-    let shop = point_of_sale(&ledger, &disk);
+    let (ledger, disk, shop) = new_shop(Ledger::new());
     run(shop.prepare(sale().program, PATIENCE)).unwrap();
-    shop.sell_on_paper(request_id(1), &sale(), String::new(), false)
-        .unwrap();
-    run(hand_in(&ledger, shop.journal(), &env(), || {}));
+    write_slip(&shop, 1).unwrap();
+    run(shop.hand_in());
     while disk.bytes().len() as u64 <= limits::COMPACT_ABOVE_BYTES {
         shop.sell_on_paper(new_request_id(&env()), &sale(), String::new(), false)
             .unwrap();
@@ -137,14 +110,11 @@ fn compaction_keeps_a_void_that_waits() {
         .lock()
         .undo(request_id(1), request_id(2))
         .unwrap();
-    *ledger.loses_voids.lock().unwrap() = true;
-    assert_eq!(
-        run(hand_in(&ledger, shop.journal(), &env(), || {})).waiting,
-        1
-    );
+    *ledger.loses_voids.lock() = true;
+    assert_eq!(run(shop.hand_in()).waiting, 1);
 
-    let slips = slips_on(&disk);
-    assert_eq!(slips.entries().len(), ledger.recorded.lock().unwrap().len());
+    let slips = disk.slips();
+    assert_eq!(slips.entries().len(), ledger.recorded.lock().len());
     assert_eq!(slips.undo_state(request_id(1)), Some(UndoState::Waiting));
     assert!(slips.review(&sale(), env().unix_ms()).is_rule_known);
     assert_eq!(slips.programs().len(), 2);
@@ -155,11 +125,7 @@ fn compaction_keeps_a_void_that_waits() {
 #[test]
 fn a_journal_with_undone_slips_and_rules_opens_whole() {
     const NOON_MS: i64 = 1_583_895_600_000;
-    let mut disk = Disk::default();
-    disk.replace(include_bytes!("undone.journal")).unwrap();
-    let (journal, recovery) = Journal::open(Box::new(disk)).unwrap();
-    assert_eq!(recovery, Recovery::default());
-    let slips = journal.slips();
+    let slips = Disk::with_journal(include_bytes!("undone.journal")).slips();
     let states = slips
         .entries()
         .iter()
@@ -183,12 +149,11 @@ fn a_journal_with_undone_slips_and_rules_opens_whole() {
 
 #[test]
 fn a_slip_whose_online_attempt_was_undone_elsewhere_is_a_problem() {
-    let (ledger, disk) = (Ledger::new(), Disk::default());
-    let shop = point_of_sale(&ledger, &disk);
-    ledger.set(NetworkConditions::LostBack);
-    run(shop.sell(request_id(1), &sale(), PATIENCE)).unwrap();
-    ledger.voided.lock().unwrap().insert(request_id(1));
-    ledger.set(NetworkConditions::Fine);
+    let (ledger, _, shop) = new_shop(Ledger::new());
+    ledger.set(LostBack);
+    sell(&shop, 1).unwrap();
+    ledger.voided.lock().insert(request_id(1));
+    ledger.set(Fine);
     assert_eq!(run(shop.hand_in()).waiting, 0);
     let problems = || shop.journal().lock().slips().problems();
     assert_eq!(

@@ -17,7 +17,7 @@ use quorate_proto::{
 
 use super::{
     errors::{Undecided, answered, check_owner, check_site, is_set_aside, unknown_program},
-    facts::ShardFacts,
+    facts::ShardMeta,
     holder::{
         account::Account, balance, earlier, history, outside, pepper, record::RevokedKey, set_aside,
     },
@@ -36,7 +36,7 @@ use crate::{codec, error::CoreError, keys, state::StateReader};
 pub struct Answerer<'v> {
     state: &'v dyn StateReader,
     shard: ShardId,
-    facts: ShardFacts,
+    facts: ShardMeta,
     /// `None`: this shard does not have it.
     programs: BTreeMap<ProgramId, Option<Rc<KnownProgram>>>,
     checks: Option<&'v mut CheckCounter>,
@@ -189,8 +189,8 @@ impl<'v> Answerer<'v> {
             Query::Audit { after, entries_max } => {
                 check_owner(&self.facts, audit::POSITION)?;
                 let entries = keys::audit_entries_after(*after);
-                let decode = |_: &[u8], value: &[u8]| codec::decode(value);
-                Answer::Audit(rows::read(state, &entries, *entries_max as usize, decode)?)
+                let max = *entries_max as usize;
+                Answer::Audit(rows::read(state, &entries, max, rows::value)?)
             }
             Query::Daily {
                 program,
@@ -249,7 +249,7 @@ impl<'v> Answerer<'v> {
                 shard,
                 *after,
                 *events_max as usize,
-                self.facts.dates_feed_pages().then_some(now_ms),
+                now_ms,
             )?),
             Query::Unsettled { site, page } => {
                 Answer::Unsettled(unsettled::list(state, &self.facts, *site, page)?)

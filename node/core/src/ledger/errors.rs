@@ -5,7 +5,7 @@ use quorate_proto::{
     outcome::{CommandError, CommandErrorKind},
 };
 
-use super::facts::ShardFacts;
+use super::facts::ShardMeta;
 use crate::error::CoreError;
 
 /// Why a command or query was not decided.
@@ -41,7 +41,7 @@ pub(super) fn answered<T>(
 }
 
 /// Refuses a position outside the shard's range.
-pub(super) fn check_owner(facts: &ShardFacts, position: RingPosition) -> Result<(), CommandError> {
+pub(super) fn check_owner(facts: &ShardMeta, position: RingPosition) -> Result<(), CommandError> {
     if facts.owns(position) {
         return Ok(());
     }
@@ -53,7 +53,7 @@ pub(super) fn check_owner(facts: &ShardFacts, position: RingPosition) -> Result<
 }
 
 /// The key of a site, if it is this shard's.
-pub(super) fn check_site(facts: &ShardFacts, code: &SiteCode) -> Result<SiteKey, CommandError> {
+pub(super) fn check_site(facts: &ShardMeta, code: &SiteCode) -> Result<SiteKey, CommandError> {
     let site = SiteKey::of(code);
     check_owner(facts, site.position()).map(|()| site)
 }

@@ -5,14 +5,14 @@ use quorate_proto::{
     audit::AuditEntry,
     backup::BackupId,
     counts::ShardTotals,
-    encoding::{DecodeError, added_list},
+    encoding::{DecodeError, added},
     ids::{ClusterVersion, Epoch, RingPosition, ShardId},
     merge::Merge,
     pepper::Peppers,
     ring::RingRange,
 };
 
-use super::upkeep::{erasure::Erasure, heritage::Heritage, repair::RepairFacts};
+use super::upkeep::{erasure::Erasure, predecessors::Predecessors, repair::RepairFacts};
 use crate::{
     codec::{Stored, check},
     keys,
@@ -25,13 +25,13 @@ pub struct Watermark {
     #[n(0)]
     pub seq: u64,
     /// Parts of the ring that had a higher number when they were merged into this shard, each with that number.
-    #[cbor(n(1), with = "added_list", has_nil)]
+    #[cbor(n(1), with = "added", has_nil)]
     pub ahead: Vec<(RingRange, u64)>,
 }
 
 /// What a shard stores about itself. Earlier releases decode it for their backups, so it gets no new field that is usually set.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode)]
-pub struct ShardFacts {
+pub struct ShardMeta {
     /// Its part of the ring, once adopted.
     #[n(0)]
     pub range: Option<RingRange>,
@@ -86,7 +86,7 @@ pub struct ShardFacts {
     pub frozen: Option<Merge>,
     /// `None` unless a merge has started the shard.
     #[n(17)]
-    pub heritage: Option<Heritage>,
+    pub heritage: Option<Predecessors>,
 }
 
 /// The backup that a shard was filled from.
@@ -136,7 +136,7 @@ impl Watermark {
     }
 }
 
-impl ShardFacts {
+impl ShardMeta {
     /// The `[first, end)` key ranges of the shard that has these facts, in key order.
     #[must_use]
     pub fn key_ranges(&self, shard: ShardId) -> Vec<(Vec<u8>, Vec<u8>)> {
@@ -168,7 +168,7 @@ impl Stored for Watermark {
     const NAME: &'static str = "watermark";
 }
 
-impl Stored for ShardFacts {
+impl Stored for ShardMeta {
     const NAME: &'static str = "shard facts";
 
     fn check(&self) -> Result<(), DecodeError> {

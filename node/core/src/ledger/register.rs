@@ -31,15 +31,15 @@ use quorate_proto::{
     register::{
         BlockCards, DeniedSale, Entitlement, HolderAnswer, ImportOutcome, ImportRegisterRows,
         RegisterRow, RowOutcome, SetRegisterRow,
-        statement::{CorrectRow, SetHold, Statement},
+        update::{CorrectRow, RowUpdate, SetHold},
     },
     sale::Claims,
 };
 
 use self::edit::Edit;
 use super::{
-    errors::{Undecided, unknown_program},
-    facts::ShardFacts,
+    errors::Undecided,
+    facts::ShardMeta,
     holder::{account::Account, earlier::Noted, history, record::CitizenRecord},
     legacy,
     rows::{self, KnownProgram},
@@ -50,7 +50,7 @@ use crate::{error::CoreError, keys, limits};
 
 /// One shard's part of a register at an instant.
 pub(super) struct Register<'s> {
-    facts: &'s ShardFacts,
+    facts: &'s ShardMeta,
     now_ms: i64,
     today: Date,
     zone: TimeZone,
@@ -59,7 +59,7 @@ pub(super) struct Register<'s> {
 
 impl<'s> Register<'s> {
     pub(super) fn at(
-        facts: &'s ShardFacts,
+        facts: &'s ShardMeta,
         known: &KnownProgram,
         now_ms: i64,
     ) -> Result<Self, CoreError> {
@@ -81,7 +81,7 @@ impl<'s> Register<'s> {
 
 /// Sets one row.
 pub(super) fn set(step: &mut Step<'_, '_>, command: &SetRegisterRow) -> Result<Outcome, Undecided> {
-    let statement = Statement::of_plain(command.entitlement);
+    let statement = RowUpdate::of_plain(command.entitlement);
     let edit = match command.dated_ms {
         Some(dated_ms) => Edit::File(statement, dated_ms),
         None => Edit::Correction(statement, None),
@@ -101,11 +101,10 @@ pub(super) fn import(
     command: &ImportRegisterRows,
 ) -> Result<Outcome, Undecided> {
     let program = &command.program;
-    step.program(program)?
-        .ok_or_else(|| unknown_program(program))?;
+    step.required_program(program)?;
     let mut changes = Vec::with_capacity(command.rows.len());
     for (citizen, entitlement) in &command.rows {
-        let edit = Edit::File(Statement::of_plain(*entitlement), command.dated_ms);
+        let edit = Edit::File(RowUpdate::of_plain(*entitlement), command.dated_ms);
         changes.push(match change(step, citizen, program, edit) {
             Ok(outcome) => Some(outcome.change),
             Err(Undecided::Refused(_)) => None,
@@ -280,8 +279,7 @@ fn change(
     edit: Edit,
 ) -> Result<RowOutcome, Undecided> {
     step.check_person(citizen, program)?;
-    let known = step.program(program)?;
-    let known = known.ok_or_else(|| unknown_program(program))?;
+    let known = step.required_program(program)?;
     let key = keys::citizen(citizen, program);
     let mut record = rows::load_record(&*step.overlay, &key)?;
     let (before, flags) = (edit::row_of(&record), (record.was_cut, record.is_listed));

@@ -30,7 +30,7 @@ use quorate_proto::{
 };
 
 use super::{
-    facts::ShardFacts,
+    facts::ShardMeta,
     holder::{account::Account, history, outside},
     rows::{self, Row},
     sales::kept_slip::UnconfirmedSlip,
@@ -48,7 +48,7 @@ type FlaggedPage = Page<(Option<SiteProfile>, ListedSale)>;
 /// Sales and denials by day, between two local dates as yyyymmdd, both inclusive.
 pub(super) fn daily(
     state: &dyn StateReader,
-    shard: (ShardId, &ShardFacts),
+    shard: (ShardId, &ShardMeta),
     program: &ProgramId,
     (first_date, last_date): (u32, u32),
     page: &PageRequest,
@@ -61,7 +61,7 @@ pub(super) fn daily(
 /// Every shadow rule of a program that was counted.
 pub(super) fn shadows(
     state: &dyn StateReader,
-    shard: (ShardId, &ShardFacts),
+    shard: (ShardId, &ShardMeta),
     program: &ProgramId,
 ) -> Result<Vec<ShadowRow>, CoreError> {
     let range_of = |shard| keys::shadow_counts_of(shard, program);
@@ -80,7 +80,7 @@ pub(super) fn shadows(
 /// One page of counts, with those of the predecessors that the sweep has not moved yet. `name` says what a key counts.
 fn read_counts<Name, Counts: Stored + Default>(
     state: &dyn StateReader,
-    (shard, facts): (ShardId, &ShardFacts),
+    (shard, facts): (ShardId, &ShardMeta),
     range_of: impl Fn(ShardId) -> (Vec<u8>, Vec<u8>),
     page: &PageRequest,
     name: impl Fn(&[u8]) -> Option<Name>,
@@ -97,7 +97,7 @@ fn read_counts<Name, Counts: Stored + Default>(
             rows::page(state, &key_in(source, &own), &range_of(source).1, rows_max)?;
         has_more |= more;
         for (key, value) in found {
-            let counts = codec::decode(&value).map_err(|fault| rows::damaged(&key, fault))?;
+            let counts = rows::decode(&key, &value)?;
             add(sums.entry(key_in(shard, &key)).or_default(), &counts);
         }
     }
@@ -132,8 +132,7 @@ pub(super) fn citizen_sales(
         rows.extend(live.iter().rev().cloned());
     }
     if account.record.has_older_sales() {
-        let decode = |_: &[u8], value: &[u8]| codec::decode::<Sale>(value);
-        let older = read_page(state, keys::older_sales(key), &page, decode)?;
+        let older = read_page(state, keys::older_sales(key), &page, rows::value::<Sale>)?;
         let is_further = |sale: &Sale| !account.taken.sales.contains_key(&sale.request_id);
         rows.extend(
             older
@@ -144,8 +143,8 @@ pub(super) fn citizen_sales(
         next = older.next;
     }
     if next.is_empty() {
-        let decode = |_: &[u8], value: &[u8]| codec::decode::<UnconfirmedSlip>(value);
-        let slips = read_page(state, keys::unconfirmed_slips(key), &page, decode)?;
+        let range = keys::unconfirmed_slips(key);
+        let slips = read_page(state, range, &page, rows::value::<UnconfirmedSlip>)?;
         let live = slips
             .rows
             .into_iter()
@@ -171,7 +170,7 @@ pub(super) fn site_sales(
 /// Sales beyond the ration, site by site, and then slips that await confirmation.
 pub(super) fn over_quota(
     state: &dyn StateReader,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     sold: TimeRange,
     page: &PageRequest,
 ) -> Result<FlaggedPage, CoreError> {
@@ -195,7 +194,7 @@ pub(super) fn over_quota(
 /// [`limits::LISTED_SCANNED_MAX`] rows for one query, so a page may be empty and not the last.
 pub(super) fn irregular(
     state: &dyn StateReader,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     sold: TimeRange,
     page: &PageRequest,
 ) -> Result<FlaggedPage, CoreError> {
@@ -240,14 +239,12 @@ pub(super) fn irregular(
 /// them.
 fn unconfirmed_slips(
     state: &dyn StateReader,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     range: (Vec<u8>, Vec<u8>),
     sold: TimeRange,
     page: &PageRequest,
 ) -> Result<FlaggedPage, CoreError> {
-    let slips = read_page(state, range, page, |_, value| {
-        codec::decode::<UnconfirmedSlip>(value)
-    })?;
+    let slips = read_page(state, range, page, rows::value::<UnconfirmedSlip>)?;
     let sold = sold.from_ms..sold.to_ms;
     let awaited = slips.rows.into_iter().filter(|it| {
         it.is_awaited()
@@ -294,12 +291,11 @@ fn unconfirmed_slips(
 /// The slips that await confirmation, with the keys of their people.
 pub(super) fn awaited_slips(
     state: &dyn StateReader,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     page: &PageRequest,
 ) -> Result<Page<RecordSlip>, CoreError> {
     let range = facts.range.map(keys::unconfirmed_in).unwrap_or_default();
-    let decode = |_: &[u8], value: &[u8]| codec::decode::<UnconfirmedSlip>(value);
-    let Page { rows, next } = read_page(state, range, page, decode)?;
+    let Page { rows, next } = read_page(state, range, page, rows::value::<UnconfirmedSlip>)?;
     let awaited = rows.into_iter().filter(UnconfirmedSlip::is_awaited);
     Ok(Page {
         rows: awaited.map(|stored| stored.slip).collect(),

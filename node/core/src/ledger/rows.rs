@@ -14,7 +14,7 @@ use quorate_proto::{
 
 use super::{
     decoded,
-    facts::{ShardFacts, Watermark},
+    facts::{ShardMeta, Watermark},
     holder::record::CitizenRecord,
     rules::calendar::Calendar,
 };
@@ -27,12 +27,17 @@ use crate::{
 
 /// The value at a key.
 pub(crate) fn load<T: Stored>(state: &dyn StateReader, key: &[u8]) -> Result<Option<T>, CoreError> {
-    let Some(bytes) = state.get(key)? else {
-        return Ok(None);
-    };
-    codec::decode(&bytes)
-        .map(Some)
-        .map_err(|fault| damaged(key, fault))
+    state.get(key)?.map(|bytes| decode(key, &bytes)).transpose()
+}
+
+/// The value of a row; one that cannot be decoded is reported as damaged.
+pub(crate) fn decode<T: Stored>(key: &[u8], value: &[u8]) -> Result<T, CoreError> {
+    codec::decode(value).map_err(|fault| damaged(key, fault))
+}
+
+/// For [`read`] and the like, where the caller needs nothing from the keys.
+pub(super) fn value<T: Stored>(_key: &[u8], value: &[u8]) -> Result<T, DecodeError> {
+    codec::decode(value)
 }
 
 /// The record at a key; an empty one if there is none.
@@ -62,7 +67,7 @@ pub(super) fn checked_record(
 }
 
 /// The record at a key, whatever invariants it breaks.
-pub(super) fn load_any_record(
+pub(crate) fn load_any_record(
     state: &dyn StateReader,
     key: &[u8],
 ) -> Result<Option<CitizenRecord>, CoreError> {
@@ -72,9 +77,7 @@ pub(super) fn load_any_record(
 
 /// Every sale that the record at this key has no room for, by request id.
 pub(super) fn older_sales(state: &dyn StateReader, key: &[u8]) -> Result<Vec<Sale>, CoreError> {
-    read(state, &keys::older_sales(key), usize::MAX, |_, value| {
-        codec::decode(value)
-    })
+    read(state, &keys::older_sales(key), usize::MAX, value)
 }
 
 pub(super) fn bad_record(key: &[u8], why: &'static str) -> CoreError {
@@ -114,7 +117,7 @@ pub(crate) fn damaged(key: &[u8], fault: DecodeError) -> CoreError {
 ///
 /// # Errors
 /// The state cannot be read, or is damaged.
-pub fn facts(state: &dyn StateReader, shard: ShardId) -> Result<ShardFacts, CoreError> {
+pub fn facts(state: &dyn StateReader, shard: ShardId) -> Result<ShardMeta, CoreError> {
     Ok(load(state, &keys::facts(shard))?.unwrap_or_default())
 }
 
@@ -169,9 +172,7 @@ pub(crate) fn load_programs(
     state: &dyn StateReader,
     shard: ShardId,
 ) -> Result<BTreeMap<ProgramId, KnownProgram>, CoreError> {
-    let programs: Vec<Program> = read(state, &keys::programs(shard), usize::MAX, |_, value| {
-        codec::decode(value)
-    })?;
+    let programs: Vec<Program> = read(state, &keys::programs(shard), usize::MAX, value)?;
     let known = programs.into_iter().map(KnownProgram::new);
     Ok(known.map(|known| (known.program.id(), known)).collect())
 }

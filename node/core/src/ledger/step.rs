@@ -12,8 +12,8 @@ use quorate_proto::{
 };
 
 use super::{
-    errors::Undecided,
-    facts::ShardFacts,
+    errors::{Undecided, unknown_program},
+    facts::ShardMeta,
     holder::{
         account::{Account, Retired},
         earlier, outside, pepper,
@@ -37,7 +37,7 @@ use crate::{
 pub(super) struct Step<'s, 'v> {
     pub(super) overlay: &'s mut Overlay<'v>,
     pub(super) shard: ShardId,
-    pub(super) facts: ShardFacts,
+    pub(super) facts: ShardMeta,
     pub(super) now_ms: i64,
     /// The leader's clock when the batch was proposed. Decisions use `now_ms`.
     pub(super) proposed_at_ms: i64,
@@ -94,7 +94,15 @@ impl<'s, 'v> Step<'s, 'v> {
         Ok(known.filter(|known| !known.program.is_removed()))
     }
 
-    /// The same, or what is left of a removed program.
+    /// As [`Step::program`], but refuses the command if there is no such program.
+    pub(super) fn required_program(
+        &mut self,
+        id: &ProgramId,
+    ) -> Result<Rc<KnownProgram>, Undecided> {
+        Ok(self.program(id)?.ok_or_else(|| unknown_program(id))?)
+    }
+
+    /// As [`Step::program`], or what is left of a removed program.
     pub(super) fn program_or_removed(
         &mut self,
         id: &ProgramId,

@@ -15,7 +15,7 @@ use crate::{
     codec,
     error::CoreError,
     keys,
-    ledger::{self, Book, BookNotes, CountedLine, KnownProgram, ProductDays, ShardFacts},
+    ledger::{self, Book, BookNotes, CountedLine, KnownProgram, ProductDays, ShardMeta},
     limits,
     state::Overlay,
 };
@@ -61,7 +61,7 @@ struct Relisted {
 }
 
 impl Recount {
-    pub(super) fn add_copy(&mut self, facts: &ShardFacts) {
+    pub(super) fn add_copy(&mut self, facts: &ShardMeta) {
         self.clock_ms = self.clock_ms.max(facts.clock_ms);
         self.has_books |= facts.keeps_books();
         self.books_lists |= facts.books_follow_lists();
@@ -91,11 +91,11 @@ impl Recount {
         }
     }
 
-    /// The rows of the stocks and their books. `notes`: `None` if the new cluster has an earlier version than 7.
+    /// The rows of the stocks and their books.
     pub(super) fn finish(
         mut self,
         programs: &[KnownProgram],
-        notes: Option<&BookNotes>,
+        notes: &BookNotes,
     ) -> Result<Rows, CoreError> {
         let mut relisted = if self.books_lists {
             self.relist(programs)
@@ -119,24 +119,17 @@ impl Recount {
             if let Some(acceptance) = stock.books.as_mut().and_then(|it| it.acceptance.as_mut()) {
                 acceptance.repair = 0;
             }
-            let days = ProductDays::of(product, programs, notes);
+            let days = ProductDays::of(product, programs, Some(notes));
             let mut counted = difference(
                 &stock,
                 sold.get(&(site, product)).copied().unwrap_or_default(),
             );
-            if notes.is_some() {
-                ledger::mark_corrected(&mut counted, 0);
-            }
+            ledger::mark_corrected(&mut counted, 0);
             let of_lists = relisted.remove(&(site, product)).into_iter().flatten();
             let entries = of_lists
                 .map(|(program, change)| (Some(program), change.into()))
                 .chain([(days.sole_program, counted)]);
-            let mut book = Book {
-                overlay: &mut overlay,
-                site,
-                product,
-                stock: &mut stock,
-            };
+            let mut book = Book::new(&mut overlay, site, product, &mut stock);
             for (program, moved) in entries.filter(|(_, moved)| *moved != Movements::default()) {
                 if self.has_books {
                     book.begin_day(&days, days.open_at(self.clock_ms)?)?;

@@ -43,39 +43,12 @@ pub(super) fn first_view(
         hosts.rotate_left(1);
     }
     Ok(ClusterView {
-        version: 0,
         cluster_id: cluster_id.to_owned(),
         fingerprint: fingerprint.to_owned(),
         nodes: nodes.into_values().collect(),
         shards,
-        programs: Vec::new(),
-        removed_programs: Vec::new(),
-        session_limits: None,
-        approval_required: false,
-        pending_changes: Vec::new(),
-        operations: Vec::new(),
-        drained: Vec::new(),
-        removed: Vec::new(),
         cluster_version: version,
-        version_held: false,
-        silent: Vec::new(),
-        restored: None,
-        peppers: None,
-        founding: None,
-        absent: Vec::new(),
-        unresponsive: Vec::new(),
-        deferred: Vec::new(),
-        chosen_default: None,
-        desk_guards: None,
-        trust: None,
-        merging: None,
-        merged: Vec::new(),
-        portals: Vec::new(),
-        goal: None,
-        last_repair: None,
-        loss_dated_ms: None,
-        sales_abandoned_before_ms: None,
-        archive_expected: None,
+        ..ClusterView::default()
     })
 }
 
@@ -127,20 +100,9 @@ pub fn first_hosts(nodes: &[(NodeId, &str)]) -> Vec<NodeId> {
 
 /// A shard on the first of these nodes.
 fn place(shard: ShardId, range: Option<RingRange>, hosts: &[Host<'_>]) -> ShardInfo {
-    let replicas: Vec<_> = (1..).map(ReplicaId).zip(first_hosts(hosts)).collect();
+    let replicas = (1..).map(ReplicaId).zip(first_hosts(hosts)).collect();
     ShardInfo {
-        shard,
-        range,
-        epoch: Epoch(u64::from(range.is_some())),
-        next_replica_id: ReplicaId(replicas.len() as u64 + 1),
-        replicas,
         forming: Some(ReplicaId(1)),
-        refilling: Vec::new(),
-        joining: None,
-        splitting: None,
-        chosen_leader: None,
-        pinned_leader: None,
-        leaving: None,
-        repair: None,
+        ..ShardInfo::new(shard, range, Epoch(u64::from(range.is_some())), replicas)
     }
 }

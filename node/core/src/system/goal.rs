@@ -16,8 +16,12 @@ const STARTED_BY: &str = "placement goal";
 
 /// Starts a balance if a shard can come closer to the goal, and chooses the leaders. Called after each change of the view.
 pub(super) fn advance(view: &mut ClusterView) {
-    if !operations::has_started(view, &OperationKind::Balance) && planner::can_improve(view) {
-        operations::balance(view, STARTED_BY);
+    // An initial node has no incarnation until it has registered, and cannot take replicas or lead before then.
+    if view.nodes.iter().any(|node| node.incarnation == 0) {
+        return;
+    }
+    if !operations::has_started(view, &OperationKind::Rebalance) && planner::can_improve(view) {
+        operations::rebalance(view, STARTED_BY);
         operations::advance(view);
     }
     leaders::advance(view);
@@ -40,7 +44,7 @@ pub(super) fn change(
         return Ok(None);
     }
     set(&mut view, goal);
-    operations::balance(&mut view, operator);
+    operations::rebalance(&mut view, operator);
     Ok(Some(view))
 }
 
@@ -51,7 +55,7 @@ pub(super) fn plan(view: &ClusterView, change: &GoalChange) -> Vec<ReplicaMove> 
     };
     let mut view = view.clone();
     set(&mut view, goal);
-    planner::moves(&view, &OperationKind::Balance, &[])
+    planner::moves(&view, &OperationKind::Rebalance, &[])
 }
 
 /// Takes the goal of the nodes' configuration, unless the cluster has one. It is kept even if the nodes cannot reach it: the status

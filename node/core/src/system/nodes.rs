@@ -100,7 +100,7 @@ pub(super) fn register(
         None => {
             view.nodes.push(node.clone());
             view.nodes.sort_by_key(|node| node.id);
-            operations::balance(&mut view, &format!("node {}", node.id));
+            operations::rebalance(&mut view, &format!("node {}", node.id));
             Ok(Some(view))
         }
         Some(at) if view.nodes[at] == *node => Ok(None),

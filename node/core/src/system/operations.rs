@@ -25,10 +25,15 @@ use quorate_proto::{
     },
 };
 
-use super::{Decided, goal, leaders, merges, planner, splits};
+use super::{
+    Decided, check_known, goal, leaders, merges,
+    planner::{self, MoveKind},
+    shard_mut, splits,
+};
 use crate::{ledger::versions, limits};
 
-/// Stands in the place of the operator, with the number of the shard, in a split that the cluster has started itself.
+/// Stands in the place of the operator, with the number of the shard, in a split that the cluster has started itself. Stored
+/// operations have no other mark of that cause, and replicas decide by it, so this text must never change.
 const GROWTH: &str = "growth of shard";
 
 /// The steps that a command would start; none for other commands.
@@ -64,7 +69,7 @@ pub(super) fn start(
     if !is_needed(&view, &kind)? || dry_run {
         return Ok(None);
     }
-    let has_unpinned = kind == OperationKind::Balance && leaders::unpin(&mut view);
+    let has_unpinned = kind == OperationKind::Rebalance && leaders::unpin(&mut view);
     if has_started(&view, &kind) {
         return Ok(has_unpinned.then_some(view));
     }
@@ -93,7 +98,7 @@ pub(super) fn start(
         OperationKind::RemoveNode { node } => remove_node(&mut view, node),
         OperationKind::MoveReplica(_)
         | OperationKind::TransferLeader { .. }
-        | OperationKind::Balance
+        | OperationKind::Rebalance
         | OperationKind::SplitShard(_)
         | OperationKind::SplitUntil { .. }
         | OperationKind::MergeShard { .. }
@@ -104,9 +109,9 @@ pub(super) fn start(
 }
 
 /// Starts to balance the replicas, unless that is under way: a balance plans each step by the nodes and the goal of that moment.
-pub(super) fn balance(view: &mut ClusterView, started_by: &str) {
-    if !has_started(view, &OperationKind::Balance) {
-        add(view, OperationKind::Balance, started_by);
+pub(super) fn rebalance(view: &mut ClusterView, started_by: &str) {
+    if !has_started(view, &OperationKind::Rebalance) {
+        add(view, OperationKind::Rebalance, started_by);
     }
 }
 
@@ -156,8 +161,7 @@ pub(super) fn cancel(mut view: ClusterView, number: u64) -> Decided {
 /// Puts a joining replica that has the data in the place of the one that it replaces. A late or repeated report changes
 /// nothing.
 pub(super) fn replica_ready(mut view: ClusterView, shard: ShardId, replica: ReplicaId) -> Decided {
-    let info = view.shards.iter_mut().find(|info| info.shard == shard);
-    let info = info.ok_or_else(|| format!("there is no shard {shard}"))?;
+    let info = shard_mut(&mut view, shard)?;
     let Some(joining) = info.joining.filter(|joining| joining.replica == replica) else {
         return Ok(None);
     };
@@ -187,8 +191,7 @@ pub(super) fn replica_ready(mut view: ClusterView, shard: ShardId, replica: Repl
 /// Gives up a joining replica whose node does not answer, or one that was to lead. A late or repeated report changes
 /// nothing.
 pub(super) fn replica_silent(mut view: ClusterView, shard: ShardId, replica: ReplicaId) -> Decided {
-    let info = view.shards.iter_mut().find(|info| info.shard == shard);
-    let info = info.ok_or_else(|| format!("there is no shard {shard}"))?;
+    let info = shard_mut(&mut view, shard)?;
     let Some(joining) = info.joining.filter(|joining| joining.replica == replica) else {
         let Some(node) = info.node_of(replica) else {
             return Ok(None);
@@ -288,9 +291,9 @@ pub(super) fn shard_outgrown(view: ClusterView, shard: ShardId, epoch: Epoch) ->
 /// Takes every step that is possible now. Called after each change of the view.
 pub(super) fn advance(view: &mut ClusterView) {
     let has_goal = versions::keeps_placement_goal(view);
-    advance_each(view, |kind| kind != OperationKind::Balance || !has_goal);
+    advance_each(view, |kind| kind != OperationKind::Rebalance || !has_goal);
     // A balance may try the same shard for ever, so it gets only the shards that the other operations leave.
-    advance_each(view, |kind| kind == OperationKind::Balance && has_goal);
+    advance_each(view, |kind| kind == OperationKind::Rebalance && has_goal);
     // A merge waits for all other operations, and one of them may have ended just now.
     if view
         .operations
@@ -298,7 +301,7 @@ pub(super) fn advance(view: &mut ClusterView) {
         .any(|it| it.kind.is_merge() && is_under_way(it))
     {
         advance_each(view, |kind| {
-            kind.is_merge() || kind == OperationKind::Balance
+            kind.is_merge() || kind == OperationKind::Rebalance
         });
     }
     let ended = view.operations.iter().filter(|it| !is_under_way(it));
@@ -387,7 +390,7 @@ fn move_next(view: &mut ClusterView, operation: &mut Operation) -> Option<Operat
         && let Some(at) = moves.iter().position(|next| can_start(view, next))
     {
         let next = moves.remove(at);
-        if next.to == planner::NO_NODE {
+        if MoveKind::of(next) == MoveKind::Remove {
             remove_replica(view, next);
             operation.done += 1;
         } else {
@@ -487,8 +490,8 @@ fn end(view: &mut ClusterView, number: u64, result: OperationResult) {
     // Merges gather replicas on fewer nodes. A split leaves the new shard on the nodes of the old one, which were too busy.
     let is_uneven = kind.is_merge()
         || (is_for_growth && versions::keeps_placement_goal(view) && view.has_idle_node());
-    if is_uneven && !planner::moves(view, &OperationKind::Balance, &[]).is_empty() {
-        balance(view, &format!("operation {number}"));
+    if is_uneven && !planner::moves(view, &OperationKind::Rebalance, &[]).is_empty() {
+        rebalance(view, &format!("operation {number}"));
     }
     if let Some(operation) = find(view, number) {
         operation.result = Some(result);
@@ -571,7 +574,7 @@ fn is_needed(view: &ClusterView, kind: &OperationKind) -> Result<bool, String> {
                 Some(_) => Ok(true),
             }
         }
-        OperationKind::Balance => Ok(true),
+        OperationKind::Rebalance => Ok(true),
         OperationKind::SplitShard(split) => {
             splits::is_needed(view, shard_info(view, split.shard)?, split)
         }
@@ -589,8 +592,8 @@ fn check_suits_goal(
     wanted: ReplicaMove,
 ) -> Result<(), String> {
     let ReplicaMove { shard, from, to } = wanted;
-    let flaws = planner::flaws_around(view, wanted);
-    let Some((before, after)) = flaws.filter(|(before, after)| after > before) else {
+    let score = planner::scores_around(view, wanted);
+    let Some((before, after)) = score.filter(|(before, after)| after > before) else {
         return Ok(());
     };
     Err(if info.joining.is_some_and(|joining| joining.node == to) {
@@ -604,13 +607,6 @@ fn check_suits_goal(
             "shard {shard} is to be led from the zone of node {from}: choose a node in that zone"
         )
     })
-}
-
-fn check_known(view: &ClusterView, node: NodeId) -> Result<(), String> {
-    match view.nodes.iter().any(|info| info.id == node) {
-        true => Ok(()),
-        false => Err(format!("there is no node {node}")),
-    }
 }
 
 /// Refuses to give up a node if a shard could then not have each replica on a node of its own.
@@ -714,10 +710,10 @@ fn progressing(view: &ClusterView) -> impl Iterator<Item = &Operation> {
 pub(super) fn can_start(view: &ClusterView, next: &ReplicaMove) -> bool {
     let to_node = moving(view).filter(|joining| joining.node == next.to);
     // The plan counts replicas that are still to be added or removed.
-    let has_source = |info: &ShardInfo| match (next.from, next.to) {
-        (planner::NO_NODE, _) => info.replicas.len() < view.replicas_wanted(),
-        (from, planner::NO_NODE) if !can_spare(view, info, from) => false,
-        (from, _) => info.replica_on(from).is_some(),
+    let has_source = |info: &ShardInfo| match MoveKind::of(*next) {
+        MoveKind::Add => info.replicas.len() < view.replicas_wanted(),
+        MoveKind::Remove if !can_spare(view, info, next.from) => false,
+        MoveKind::Remove | MoveKind::Move => info.replica_on(next.from).is_some(),
     };
     to_node.count() < limits::MOVES_TO_NODE_AT_ONCE
         && !is_stalled(view, next.shard)

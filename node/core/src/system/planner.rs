@@ -1,6 +1,6 @@
 //! Plans the steps that bring the replicas to the placement goal, and those that an operation still needs. Pure.
 //!
-//! One measure, [`Flaws`], judges every choice of nodes. Among equally good nodes, a new replica goes to the one with the fewest
+//! One measure, [`PlacementScore`], judges every choice of nodes. Among equally good nodes, a new replica goes to the one with the fewest
 //! replicas. Drained nodes get none.
 
 use std::{cmp::Reverse, collections::BTreeMap};
@@ -16,6 +16,24 @@ use crate::ledger::versions;
 
 /// In a move: the source of a replica that is added, or the target of one that is removed. No node has this id.
 pub(super) const NO_NODE: NodeId = NodeId(0);
+
+/// What a move does to the replicas of its shard.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum MoveKind {
+    Add,
+    Remove,
+    Move,
+}
+
+impl MoveKind {
+    pub(super) const fn of(planned: ReplicaMove) -> Self {
+        match (planned.from, planned.to) {
+            (NO_NODE, _) => Self::Add,
+            (_, NO_NODE) => Self::Remove,
+            _ => Self::Move,
+        }
+    }
+}
 
 /// The remaining moves, in order. Those that have begun are not among them. `silent`: nodes that did not answer when they
 /// were to get a replica, the last one at the end.
@@ -37,7 +55,7 @@ pub(super) fn moves(
             let is_left = shards.any(|placed| placed.shard == wanted.shard);
             is_left.then_some(*wanted).into_iter().collect()
         }
-        OperationKind::ReturnNode { .. } | OperationKind::Balance => {
+        OperationKind::ReturnNode { .. } | OperationKind::Rebalance => {
             if versions::keeps_placement_goal(view) {
                 layout.balance(Layout::step_to_goal)
             } else {
@@ -65,22 +83,25 @@ pub(super) fn additional_host(view: &ClusterView, at: usize, silent: &[NodeId]) 
     Layout::new(view, silent).additional_host(at)
 }
 
-/// The flaws of a shard before and after a move; `None` if there is no such shard.
-pub(super) fn flaws_around(view: &ClusterView, wanted: ReplicaMove) -> Option<(Flaws, Flaws)> {
+/// The score of a shard before and after a move; `None` if there is no such shard.
+pub(super) fn scores_around(
+    view: &ClusterView,
+    wanted: ReplicaMove,
+) -> Option<(PlacementScore, PlacementScore)> {
     let layout = Layout::new(view, &[]);
     let at = layout
         .shards
         .iter()
         .position(|it| it.shard == wanted.shard)?;
     Some((
-        layout.flaws(at),
-        layout.flaws_after(at, wanted.from, wanted.to),
+        layout.score(at),
+        layout.score_after(at, wanted.from, wanted.to),
     ))
 }
 
 /// How badly the nodes of a shard suit the goal. Lower is better, and the first field decides.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct Flaws {
+pub(super) struct PlacementScore {
     /// Pairs of replicas in the same zone. It is lowest if they are spread evenly, as 2 + 2 + 1 and not 3 + 1 + 1.
     pub(super) crowding: usize,
     /// The [rank](PlacementGoal::leader_rank) of the best zone that has a replica, and so could lead.
@@ -221,24 +242,25 @@ impl<'v> Layout<'v> {
         let leader = self.view.shards[at].preferred_leader();
         self.shards[at].nodes.iter().copied().min_by_key(|node| {
             let host = &self.hosts[node];
-            let flaws = self.flaws_after(at, *node, NO_NODE);
+            let score = self.score_after(at, *node, NO_NODE);
             // Removing the leader costs a handover.
             (
                 !host.unresponsive,
-                flaws,
+                score,
                 leader == Some(*node),
                 Reverse(host.replicas),
             )
         })
     }
 
-    /// A move after which a shard has fewer flaws. A target that has failed to answer the shard is tried again, after the others.
+    /// A move after which a shard has a lower score. A target that has failed to answer the shard is tried again, after the others.
     fn improving_move(&self, at: usize) -> Option<Step> {
-        let (nodes, flaws) = (&self.shards[at].nodes, self.flaws(at));
-        let improves = |from: NodeId, to: NodeId| self.flaws_after(at, from, to) < flaws;
+        let (nodes, score) = (&self.shards[at].nodes, self.score(at));
+        let improves = |from: NodeId, to: NodeId| self.score_after(at, from, to) < score;
         // This runs for every shard after each change of the view, so it searches the nodes only if a zone would help.
         let sources = nodes.iter().copied().filter(|from| {
-            flaws != Flaws::default() && self.zones.iter().any(|zone| improves(*from, *zone))
+            score != PlacementScore::default()
+                && self.zones.iter().any(|zone| improves(*from, *zone))
         });
         let moves = sources.filter_map(|from| {
             let targets = self.free_hosts(at);
@@ -248,7 +270,7 @@ impl<'v> Layout<'v> {
         moves.min_by_key(|(from, to)| {
             let source = &self.hosts[from];
             (
-                self.flaws_after(at, *from, *to),
+                self.score_after(at, *from, *to),
                 !source.unresponsive,
                 Reverse(source.replicas),
             )
@@ -259,7 +281,7 @@ impl<'v> Layout<'v> {
     fn legacy_spreading_move(&self, at: usize) -> Option<Step> {
         let nodes = self.shards[at].nodes.iter().copied();
         let mut moves = nodes.filter_map(|from| Some((from, self.answering_target(at, from)?)));
-        moves.find(|(from, to)| self.flaws_after(at, *from, *to) < self.flaws(at))
+        moves.find(|(from, to)| self.score_after(at, *from, *to) < self.score(at))
     }
 
     /// A move from a node with more replicas to one with fewer that adds no flaw.
@@ -283,7 +305,7 @@ impl<'v> Layout<'v> {
                 if placed.shard.is_system() || !placed.nodes.contains(from) {
                     return None;
                 }
-                let is_harmless = |to: &NodeId| self.flaws_after(at, *from, *to) <= self.flaws(at);
+                let is_harmless = |to: &NodeId| self.score_after(at, *from, *to) <= self.score(at);
                 // Spares the search among all nodes, which mostly fails while only one zone has a new node.
                 if !lighter_zones.iter().any(is_harmless) {
                     return None;
@@ -315,7 +337,7 @@ impl<'v> Layout<'v> {
         let rank = |(node, host): &(&NodeId, &Host<'_>)| {
             (
                 host.silence,
-                self.flaws_after(at, from, **node),
+                self.score_after(at, from, **node),
                 host.replicas,
                 **node,
             )
@@ -332,11 +354,11 @@ impl<'v> Layout<'v> {
         target.filter(|node| self.hosts[node].silence == 0)
     }
 
-    fn flaws(&self, at: usize) -> Flaws {
-        self.flaws_after(at, NO_NODE, NO_NODE)
+    fn score(&self, at: usize) -> PlacementScore {
+        self.score_after(at, NO_NODE, NO_NODE)
     }
 
-    fn flaws_after(&self, at: usize, from: NodeId, to: NodeId) -> Flaws {
+    fn score_after(&self, at: usize, from: NodeId, to: NodeId) -> PlacementScore {
         let nodes = self.shards[at].nodes.iter().copied().chain([NO_NODE]);
         let nodes = nodes.map(|node| if node == from { to } else { node });
         let zones = nodes
@@ -350,7 +372,7 @@ impl<'v> Layout<'v> {
                 .count()
         };
         let ranks = zones.clone().map(|zone| self.goal.leader_rank(zone));
-        Flaws {
+        PlacementScore {
             crowding: zones.clone().enumerate().map(later_in_same_zone).sum(),
             leader_rank: ranks.min().unwrap_or(0),
         }

@@ -12,7 +12,7 @@ use quorate_proto::{
     repair::{DataRepair, RepairSource, RepairedShard, ShardRepair, SystemRepair},
 };
 
-use super::{Decided, deferred, disks, planner};
+use super::{Decided, check_known, deferred, disks, planner, shard_mut};
 use crate::{ledger::versions, limits};
 
 /// The view with which the system shard starts again. `at_ms`: the time for the audit log, Unix milliseconds.
@@ -26,7 +26,7 @@ pub fn repaired_view(
 ) -> Result<ClusterView, String> {
     // A gateway may have seen a repair whose node has stopped before any other node saw it.
     check_possible(&view, view.repairs().min(repair.repairs_before))?;
-    check_node(&view, repair.node)?;
+    check_known(&view, repair.node)?;
     let number = repair.repairs_before + 1;
     for info in &mut view.shards {
         info.next_replica_id.0 += limits::REPAIR_REPLICA_IDS_SKIPPED;
@@ -68,15 +68,15 @@ pub(super) fn repair_shards(mut view: ClusterView, repair: &DataRepair, at_ms: i
             node,
             source,
         } = *repaired;
-        check_node(&view, node)?;
-        let info = find(&mut view, shard)?;
+        check_known(&view, node)?;
+        let info = shard_mut(&mut view, shard)?;
         if info.range != Some(range) || source == RepairSource::View {
             return Err(format!(
                 "shard {shard} is not as it was planned: plan the repair again"
             ));
         }
         let restarted = restart(&mut view, shard, node, source, repair.repairs_before + 1)?;
-        find(&mut view, shard)?.epoch = Epoch(restarted.start());
+        shard_mut(&mut view, shard)?.epoch = Epoch(restarted.start());
     }
     deferred::push(
         &mut view,
@@ -132,12 +132,6 @@ fn check_possible(view: &ClusterView, repairs_before: u64) -> Result<(), String>
     Ok(())
 }
 
-fn check_node(view: &ClusterView, node: NodeId) -> Result<(), String> {
-    let mut known = view.nodes.iter();
-    let found = known.find(|info| info.id == node).map(drop);
-    found.ok_or_else(|| format!("there is no node {node}"))
-}
-
 fn finish_splits(view: &mut ClusterView, shards: &[RepairedShard]) -> Result<(), String> {
     let is_repaired = |shard: ShardId| shards.iter().any(|it| it.shard == shard);
     let splits = view.shards.iter();
@@ -167,7 +161,7 @@ fn restart(
     view.loss_dated_ms = None;
     view.absent.retain(|absent| absent.shard != shard);
     let replicas_max = view.replicas_wanted();
-    let info = find(view, shard)?;
+    let info = shard_mut(view, shard)?;
     let replica: ReplicaId = disks::new_id(info);
     let repair = ShardRepair {
         number,
@@ -188,9 +182,4 @@ fn restart(
         ..info.clone()
     };
     Ok(repair)
-}
-
-fn find(view: &mut ClusterView, shard: ShardId) -> Result<&mut ShardInfo, String> {
-    let info = view.shards.iter_mut().find(|info| info.shard == shard);
-    info.ok_or_else(|| format!("there is no shard {shard}"))
 }

@@ -47,10 +47,10 @@ fn node(id: u64, incarnation: u64) -> NodeInfo {
     }
 }
 
-/// A node of this build.
+/// A node that can run every version, so that a test can begin at an earlier one.
 fn current(id: u64, incarnation: u64) -> NodeInfo {
     NodeInfo {
-        supported: crate::version::SUPPORTED,
+        supported: crate::version::SUPPORTED.replayed(),
         ..node(id, incarnation)
     }
 }

@@ -1,7 +1,7 @@
 //! The cluster version: it rises when every node supports a later one, unless it is held. Leaders hold it in every upgrade
-//! (`node/src/system/propose.rs`), so it rises by itself only in a new cluster.
+//! (`node/src/system/propose.rs`), so it rises by itself only in the logs of earlier releases.
 //!
-//! Invariants: every node supports it; it never falls.
+//! Invariants: every node that runs supports it; it never falls.
 
 use quorate_proto::{cluster::ClusterView, ids::ClusterVersion};
 
@@ -42,6 +42,15 @@ pub(super) fn finish(mut view: ClusterView) -> Decided {
     }
     view.cluster_version = version;
     Ok(Some(view))
+}
+
+/// Raises the version to that of the entry. A hold and the nodes' versions do not count: the whole cluster was stopped, and a node
+/// that returns with its old build stops at the first entry or view of the new version.
+pub(super) fn migrate(view: ClusterView, cluster_version: ClusterVersion) -> Option<ClusterView> {
+    (view.cluster_version < cluster_version).then_some(ClusterView {
+        cluster_version,
+        ..view
+    })
 }
 
 /// The latest version that every node supports.

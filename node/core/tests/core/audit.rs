@@ -1,31 +1,20 @@
 //! The audit log: a chain of entries, kept by the shard that owns its position.
 
 use quorate_proto::{
-    audit::{AuditEntry, Hash, OperatorAction},
-    command::CommandBody,
+    audit::{Hash, OperatorAction},
     ids::RingPosition,
-    outcome::{CommandErrorKind, Outcome},
-    query::{Answer, Query},
-    ring::RingRange,
 };
 
-use crate::common::{NINE_MS, Shard, adopt, error_kind};
+use crate::common::*;
 
 fn act(subject: &str) -> CommandBody {
     CommandBody::RecordAction(OperatorAction::new("kim", "suspend-site", subject))
 }
 
-fn entries(shard: &Shard, after: u64, entries_max: u32) -> Vec<AuditEntry> {
-    match shard.answer(&Query::Audit { after, entries_max }) {
-        Answer::Audit(entries) => entries,
-        other => panic!("no audit log: {other:?}"),
-    }
-}
-
 #[test]
 fn entries_form_a_chain_over_all_batches() {
     let mut shard = Shard::new(2, 2);
-    assert!(entries(&shard, 0, 10).is_empty());
+    assert!(shard.audit_log(0, 10).is_empty());
     assert_eq!(
         shard.batch(vec![act("one"), act("two")]),
         [Outcome::Done, Outcome::Done]
@@ -33,7 +22,7 @@ fn entries_form_a_chain_over_all_batches() {
     shard.now_ms += 1;
     shard.apply(act("three"));
 
-    let all = entries(&shard, 0, 10);
+    let all = shard.audit_log(0, 10);
     let shown: Vec<_> = all
         .iter()
         .map(|it| (it.number, &*it.action.subject, it.at_ms - NINE_MS))
@@ -44,15 +33,13 @@ fn entries_form_a_chain_over_all_batches() {
         assert_eq!(entry.hash, entry.hash_after(&last));
         last = entry.hash;
     }
-    assert_eq!(entries(&shard, 1, 1), all[1..2]);
-    assert!(entries(&shard, 3, 10).is_empty());
+    assert_eq!(shard.audit_log(1, 1), all[1..2]);
+    assert!(shard.audit_log(3, 10).is_empty());
 }
 
 #[test]
 fn only_the_owner_of_its_position_keeps_the_log() {
-    let mut shard = Shard::empty();
     let range = RingRange::new(RingPosition(1), RingPosition(u64::MAX)).unwrap();
-    shard.apply(adopt(range));
-    let refused = shard.apply(act("one"));
-    assert_eq!(error_kind(&refused), CommandErrorKind::WrongShard);
+    let mut shard = Shard::owning(range);
+    shard.assert_error(act("one"), CommandErrorKind::WrongShard);
 }

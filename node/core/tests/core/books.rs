@@ -1,21 +1,16 @@
 //! Statements: what is booked on which day, and that a closed day stays as it is.
 
-use quorate_core::{keys::StateKind, limits};
 use quorate_proto::{
     books::{
         Attribution, BookedPeriod, Movements, Parts, StatementQuery, StatementScope, StockStatement,
     },
-    command::{CommandBody, SetClockBack},
-    ids::ClusterVersion,
-    query::{Page, Query},
-    stock::{AdjustmentReason, StockAdjustment, StockChange, StockChangeKind},
+    stock::{AdjustmentReason, StockAdjustment},
     time::LocalDay,
 };
 
 use crate::{
     common::*,
     extended::{self, rice, settle},
-    restore::Cluster,
 };
 
 const HOUR_MS: i64 = DAY_MS / 24;
@@ -38,23 +33,8 @@ pub(crate) fn query(first: i32, last: i32, by_day: bool) -> StatementQuery {
     }
 }
 
-fn change(id: u64, kind: StockChangeKind) -> CommandBody {
-    CommandBody::ChangeStock {
-        site_code: site_code(1),
-        change: StockChange {
-            request_id: request(id),
-            kind,
-            at_ms: 0,
-            device_id: None,
-        },
-    }
-}
-
 pub(crate) fn receive(id: u64, grams: u32) -> CommandBody {
-    change(
-        id,
-        StockChangeKind::Received("rice".parse().unwrap(), grams),
-    )
+    receive_at(id, 1, "rice".parse().unwrap(), grams)
 }
 
 pub(crate) fn adjust(id: u64, delta: i32, reason: AdjustmentReason) -> CommandBody {
@@ -64,20 +44,14 @@ pub(crate) fn adjust(id: u64, delta: i32, reason: AdjustmentReason) -> CommandBo
         reason,
         note,
     };
-    change(
-        id,
-        StockChangeKind::Adjusted("rice".parse().unwrap(), adjustment),
-    )
+    let rice = "rice".parse().unwrap();
+    change_stock(id, 1, StockChangeKind::Adjusted(rice, adjustment))
 }
 
 impl Shard {
     pub(crate) fn booked(&self, query: StatementQuery) -> Vec<BookedPeriod> {
-        let page = Page::<StockStatement>::try_from(self.answer(&Query::Statements(query)));
-        page.unwrap()
-            .rows
-            .into_iter()
-            .flat_map(|it| it.periods)
-            .collect()
+        let stocks = self.page::<StockStatement>(&Query::Statements(query));
+        stocks.into_iter().flat_map(|stock| stock.periods).collect()
     }
 
     pub(crate) fn on_day(&self, number: i32) -> BookedPeriod {
@@ -202,8 +176,7 @@ fn what_a_wrong_clock_has_booked_ahead_returns_to_today() {
         shard.apply(receive(id, 20));
     }
     shard.now_ms = NINE_MS + DAY_MS;
-    let (operator, reason) = ("ops".to_owned(), "wrong year".to_owned());
-    shard.apply(CommandBody::SetClockBack(SetClockBack { operator, reason }));
+    shard.apply(set_back("ops", "wrong year"));
     shard.apply(receive(4, 3));
     let days = shard.booked(query(0, 400, true));
     let days: Vec<_> = days
@@ -242,11 +215,7 @@ fn a_restore_books_its_count_on_the_day_of_the_backup() {
     shard.pass_days(1);
     // The site has not heard of this one.
     shard.apply(rice(7, 200).sale(2));
-    let mut cluster = Cluster::restored(&[(1, shard.rows.clone())].into(), 1);
-    let restored = Shard {
-        rows: cluster.shards.remove(&SHARD).unwrap(),
-        now_ms: shard.now_ms,
-    };
+    let restored = shard.restored();
     assert_eq!(restored.on_day(0), shard.on_day(0));
     let moved = restored.on_day(1).moved;
     assert_eq!((moved.sold, moved.parts.sold_late), (200, 200));
@@ -274,18 +243,11 @@ fn pages_have_every_stock_once() {
     shard.batch(sites.clone().map(|it| sale(it, it, 1, it)).collect());
     shard.settle();
     for rows_max in [50, 500] {
-        let (mut query, mut found) = (query(0, 0, false), Vec::new());
-        query.page.rows_max = rows_max;
-        loop {
-            let answer = shard.answer(&Query::Statements(query.clone()));
-            let page = Page::<StockStatement>::try_from(answer).unwrap();
-            assert!(page.rows.len() <= rows_max as usize);
-            found.extend(page.rows.iter().map(|it| it.site));
-            query.page.after = page.next;
-            if query.page.after.is_empty() {
-                break;
-            }
-        }
+        let stocks = shard.all_pages::<StockStatement>(rows_max, |page| {
+            let scope = query(0, 0, false).scope;
+            Query::Statements(StatementQuery { scope, page })
+        });
+        let found: Vec<_> = stocks.iter().map(|stock| stock.site).collect();
         let mut expected: Vec<_> = sites.clone().map(site_key).collect();
         expected.sort();
         assert_eq!(found, expected);

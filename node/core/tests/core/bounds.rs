@@ -1,42 +1,20 @@
 //! What one person's record can become: it stays small whatever is sold, undone and uploaded, nothing is lost, and it
 //! never causes a denial.
 
-use crate::common::{
-    DAY_MS, MONDAY_MS, NINE_MS, Shard, also_by, citizen, correct, is_latest, mask, recorded,
-    request, rule, run_random, sale, slip, use_version, void, voided,
-};
 use proptest::collection::vec;
-use quorate_core::{
-    codec,
-    keys::{self, StateKind},
-    ledger::CitizenRecord,
-    limits,
-};
 use quorate_proto::{
-    ids::ClusterVersion,
     ids::RequestId,
-    outcome::SlipResult,
-    program::{Rule, WindowKind},
-    sale::{Sale, SaleKind, VoidRefusal},
+    sale::{Sale, SaleKind},
 };
+
+use crate::common::*;
 
 /// More sales than a record holds.
 const MANY: u64 = 2 * limits::SALES_KEPT_MAX as u64 + 50;
 
-fn seven_days(limit: u32, sale_quantity_max: u32) -> Rule {
-    Rule {
-        window: WindowKind::RollingDays(7),
-        ..rule("seven", MONDAY_MS, limit, sale_quantity_max)
-    }
-}
-
-fn record(shard: &Shard) -> CitizenRecord {
-    codec::decode(&shard.rows[&keys::citizen(&citizen(7), &mask())]).unwrap()
-}
-
 /// Bytes of the row that is read and written with every sale of the person.
 fn record_bytes(shard: &Shard) -> usize {
-    shard.rows[&keys::citizen(&citizen(7), &mask())].len()
+    shard.rows[&record_key(7)].len()
 }
 
 /// Sales that have rows of their own.
@@ -70,10 +48,10 @@ fn assert_complete(shard: &Shard) {
     let sold = totals.units_granted + totals.units_on_slips;
     assert_eq!(sums, (sold, totals.units_voided));
     if is_latest() {
-        let outside = record(shard).outside.unwrap_or_default();
+        let outside = shard.record(7).outside.unwrap_or_default();
         return assert_eq!(outside.sale_rows, older_rows(shard));
     }
-    let older = record(shard).older.unwrap_or_default();
+    let older = shard.record(7).older.unwrap_or_default();
     assert_eq!(older.rows, older_rows(shard));
     let rows = older_sales(shard).into_iter();
     let counted = rows.filter(|sale| sale.voided_at_ms().is_none());
@@ -84,12 +62,13 @@ fn assert_complete(shard: &Shard) {
 /// Units by which a late slip exceeds the ration of any seven days, from the definition: the slip's own window, and that
 /// of every later sale that contains it.
 fn over_by(bought: &[(i64, u32)], late: (i64, u32), limit: u32) -> u32 {
-    let day = |at_ms: i64| (at_ms - MONDAY_MS).div_euclid(DAY_MS);
     let mut over_by = 0;
     for (end_ms, _) in bought.iter().chain([&late]) {
-        let window = day(*end_ms) - 6..=day(*end_ms);
-        if *end_ms >= late.0 && window.contains(&day(late.0)) {
-            let inside = bought.iter().filter(|(at, _)| window.contains(&day(*at)));
+        let window = day_of(*end_ms) - 6..=day_of(*end_ms);
+        if *end_ms >= late.0 && window.contains(&day_of(late.0)) {
+            let inside = bought
+                .iter()
+                .filter(|(at, _)| window.contains(&day_of(*at)));
             let used: u32 = inside.map(|(_, quantity)| quantity).sum();
             over_by = over_by.max(late.1.saturating_sub(limit.saturating_sub(used)));
         }
@@ -103,7 +82,7 @@ fn slips_in_any_order_and_number_exceed_the_ration_as_defined() {
         const LIMIT: u32 = 40;
         let slips = vec((0..20 * DAY_MS, 1..=3_u32), 1..260);
         run_random([(31, 6), (32, 6)], &slips, |slips| {
-            let mut shard = Shard::with_rules(&[seven_days(LIMIT, 3)]);
+            let mut shard = Shard::with_rules(&[seven_days("seven", LIMIT, 3)]);
             shard.now_ms = MONDAY_MS + 20 * DAY_MS;
             let mut bought = Vec::new();
             for (id, (after_ms, quantity)) in (1..).zip(slips) {
@@ -124,7 +103,7 @@ fn a_record_stays_small_and_loses_no_slip() {
         let paper = |id: u64| slip(id, 7, 1, NINE_MS - 1000 * id as i64);
         let mut full_bytes = 0;
         for id in 1..=MANY {
-            assert_eq!(shard.record_slip(paper(id)).result, SlipResult::Accepted);
+            shard.assert_slip(paper(id), SlipResult::Accepted);
             match id {
                 200 => full_bytes = record_bytes(&shard),
                 201.. => assert!(
@@ -134,7 +113,7 @@ fn a_record_stays_small_and_loses_no_slip() {
                 _ => {}
             }
         }
-        assert!(record(&shard).sales.len() <= limits::SALES_KEPT_MAX);
+        assert!(shard.record(7).sales.len() <= limits::SALES_KEPT_MAX);
         assert_eq!(shard.check(7, 1).remaining, 3000 - MANY as u32);
         assert_eq!(shard.sales(7).len() as u64, MANY);
         let rows = shard.rows.clone();
@@ -208,7 +187,7 @@ fn rows_of_older_sales_are_deleted_after_twice_the_retention_time() {
         shard.sell(id, 7, 1);
     }
     assert_eq!(older_rows(&shard), 0);
-    assert_eq!(record(&shard).older, None);
+    assert_eq!(shard.record(7).older, None);
     assert_eq!(shard.facts().totals.grants_retired, MANY);
     assert_complete(&shard);
 }
@@ -258,7 +237,7 @@ fn sales_that_were_undone_never_cause_a_denial() {
                 assert_eq!(voided(outcomes[1].clone()).refused, None);
             }
         }
-        assert!(record(&shard).sales.len() <= limits::SALES_KEPT_MAX);
+        assert!(shard.record(7).sales.len() <= limits::SALES_KEPT_MAX);
         assert_eq!(shard.check(7, 1).denied, None);
         assert_eq!(shard.sell(next(), 7, 1).denied, None);
         let first = recorded(shard.apply(sale(1, 7, 1, 1)));
@@ -281,10 +260,7 @@ fn a_site_can_undo_a_few_sales_to_one_person_on_one_day() {
     assert_eq!((refused.quantity, refused.remaining), (0, 1));
 
     // Neither the person, nor another site, nor another customer is affected.
-    assert_eq!(
-        recorded(shard.apply(sale(51, 7, 1, 2))).verdict.denied,
-        None
-    );
+    assert_eq!(shard.decide(sale(51, 7, 1, 2)).denied, None);
     assert_eq!(voided(shard.apply(void(201, 7, 51, 2))).refused, None);
     shard.sell(52, 8, 1);
     assert_eq!(shard.void(202, 8, 52).refused, None);
@@ -297,7 +273,7 @@ fn a_site_can_undo_a_few_sales_to_one_person_on_one_day() {
 
 #[test]
 fn older_sales_belong_to_the_shard_and_the_program_of_their_record() {
-    let record = keys::citizen(&citizen(7), &mask());
+    let record = record_key(7);
     let key = keys::older_sale(&record, request(1));
     assert_eq!(StateKind::of(&key), Some(StateKind::OlderSale));
     assert_eq!(keys::request_of_own_row(&key), Some(request(1)));

@@ -1,20 +1,8 @@
 //! A shard whose clock was moved into the future, and what an operator can repair.
 
-use crate::common::{DAY_MS, NINE_MS, Shard, also_by, is_latest, recorded, sale};
-use quorate_core::limits;
-use quorate_proto::{
-    command::{CommandBody, SetClockBack},
-    ids::ClusterVersion,
-    outcome::{ClockOutcome, Outcome},
-    sale::DenialReason,
-};
+use quorate_proto::outcome::ClockOutcome;
 
-pub(crate) fn set_back(reason: &str) -> CommandBody {
-    CommandBody::SetClockBack(SetClockBack {
-        operator: "operator".to_owned(),
-        reason: reason.to_owned(),
-    })
-}
+use crate::common::*;
 
 #[test]
 fn an_operator_sets_the_clock_back_to_the_leaders_time() {
@@ -25,7 +13,7 @@ fn an_operator_sets_the_clock_back_to_the_leaders_time() {
     shard.now_ms = NINE_MS;
     assert_eq!(shard.sell(2, 8, 2).decided_at_ms, NINE_MS + 8 * DAY_MS);
 
-    let outcome = shard.apply(set_back("bad time server"));
+    let outcome = shard.apply(set_back("operator", "bad time server"));
     let expected = ClockOutcome {
         before_ms: NINE_MS + 8 * DAY_MS,
         now_ms: NINE_MS,
@@ -48,7 +36,10 @@ fn a_clock_that_is_not_ahead_is_not_changed() {
         before_ms: NINE_MS + DAY_MS,
         now_ms: NINE_MS + DAY_MS,
     };
-    assert_eq!(shard.apply(set_back("no need")), Outcome::Clock(same));
+    assert_eq!(
+        shard.apply(set_back("operator", "no need")),
+        Outcome::Clock(same)
+    );
     assert_eq!(shard.facts().clock_corrections, []);
 }
 
@@ -62,7 +53,7 @@ fn a_wrong_clock_erases_nothing_that_is_still_needed() {
         // Writing the record is what deletes old sales.
         shard.sell(2, 7, 1);
         shard.now_ms = NINE_MS + 1;
-        shard.apply(set_back("typing error"));
+        shard.apply(set_back("operator", "typing error"));
         let again = recorded(shard.apply(sale(1, 7, 2, 1)));
         assert!(again.repeated);
         assert_eq!(again.verdict, first);
@@ -86,7 +77,7 @@ fn records_stay_in_order() {
         shard.now_ms += 60_000;
         assert_eq!(shard.sell(2, 7, 1).denied, Some(DenialReason::OverLimit));
         shard.now_ms = NINE_MS;
-        shard.apply(set_back("typing error"));
+        shard.apply(set_back("operator", "typing error"));
         for id in 3..6 {
             let denied = shard.sell(id, 7, 1);
             assert_eq!(denied.denied, Some(DenialReason::OverLimit));

@@ -1,18 +1,12 @@
 //! People whom a check turns away are counted for the reports.
 
-use quorate_core::{
-    ledger::{Answerer, CheckCounter},
-    limits,
-};
+use quorate_core::ledger::{Answerer, CheckCounter};
 use quorate_proto::{
-    command::CommandBody,
-    counts::DayCounts,
-    program::{Rule, RuleState},
-    query::{Answer, Query},
-    sale::DenialReason,
+    counts::{DayCounts, DayKey, ShadowRow},
+    program::RuleState,
 };
 
-use crate::common::{DAY_MS, MONDAY_MS, SHARD, Shard, first_page, mask, rule, sale_request};
+use crate::common::*;
 
 fn check(shard: &Shard, counter: &mut CheckCounter, who: u64, quantity: u32, at_site: u64) {
     let mut answerer = Answerer::new(&shard.rows, SHARD).unwrap().counting(counter);
@@ -23,17 +17,9 @@ fn check(shard: &Shard, counter: &mut CheckCounter, who: u64, quantity: u32, at_
 /// Applies the counts, and returns the sum of all days.
 fn report(shard: &mut Shard, counter: &mut CheckCounter) -> DayCounts {
     shard.apply(CommandBody::CountChecks(counter.take()));
-    let query = Query::Daily {
-        program: mask(),
-        first_date: 0,
-        last_date: 99_991_231,
-        page: first_page(100),
-    };
-    let Answer::Daily(page) = shard.answer(&query) else {
-        panic!("not a daily report");
-    };
+    let days = shard.page::<(DayKey, DayCounts)>(&daily(0, 99_991_231, first_page(100)));
     let mut sum = DayCounts::default();
-    page.rows.iter().for_each(|(_, counts)| sum.add(counts));
+    days.iter().for_each(|(_, counts)| sum.add(counts));
     sum
 }
 
@@ -78,9 +64,7 @@ fn a_more_generous_shadow_rule_would_have_granted() {
     shard.sell(1, 7, 2);
     check(&shard, &mut counter, 7, 1, 1);
     report(&mut shard, &mut counter);
-    let Answer::Shadow(rows) = shard.answer(&Query::Shadow { program: mask() }) else {
-        panic!("not the counts of shadow rules");
-    };
+    let rows: Vec<ShadowRow> = shard.ask(&Query::Shadow { program: mask() });
     assert_eq!(
         (rows[0].counts.evaluated, rows[0].counts.would_grant),
         (2, 1)

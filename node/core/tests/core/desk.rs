@@ -1,13 +1,8 @@
 //! The counts and budgets of the help desk.
 
-use quorate_core::keys::StateKind;
-use quorate_proto::{
-    command::CommandBody,
-    desk::{CountDeskWork, DeskAction, DeskDay, DeskOutcome},
-    query::{Page, Query},
-};
+use quorate_proto::desk::{CountDeskWork, DeskAction, DeskDay, DeskOutcome};
 
-use crate::{books::day, common::*, restore::Cluster};
+use crate::{books::day, common::*};
 
 pub(crate) fn grant(operator: &str, fingerprint: u64, budget: Option<u32>) -> CountDeskWork {
     CountDeskWork {
@@ -32,24 +27,17 @@ pub(crate) fn days() -> Query {
 
 impl Shard {
     fn allows(&mut self, work: CountDeskWork) -> bool {
-        DeskOutcome::try_from(self.apply(CommandBody::CountDeskWork(work))).unwrap()
-            == DeskOutcome::Allowed
+        self.outcome::<DeskOutcome>(CommandBody::CountDeskWork(work)) == DeskOutcome::Allowed
     }
 
     /// Of each day and operator: the work, the steps granted, and the refusals.
     fn desk_days(&self) -> Vec<(u64, u64, u64)> {
-        let days = Page::<DeskDay>::try_from(self.answer(&days()))
-            .unwrap()
-            .rows;
-        days.iter()
-            .map(|it| {
-                (
-                    it.counts.values().sum(),
-                    it.granted.values().sum(),
-                    it.refused,
-                )
-            })
-            .collect()
+        let days = self.page::<DeskDay>(&days());
+        let sums = |day: &DeskDay| {
+            let work = day.counts.values().sum();
+            (work, day.granted.values().sum(), day.refused)
+        };
+        days.iter().map(sums).collect()
     }
 }
 
@@ -104,11 +92,7 @@ fn counts_outlast_their_fingerprints_and_a_restore_and_are_erased_after_400_days
     shard.allows(grant("desk-1", 1, None));
     shard.pass_days(399);
     assert_eq!(shard.count(&[StateKind::DeskWork]), 0);
-    let rows = Cluster::restored(&[(1, shard.rows.clone())].into(), 1)
-        .shards
-        .remove(&SHARD)
-        .unwrap();
-    assert_eq!(Shard { rows, ..shard }.desk_days(), [(1, 500, 0)]);
+    assert_eq!(shard.restored().desk_days(), [(1, 500, 0)]);
     shard.pass_days(4);
     assert_eq!(shard.desk_days(), []);
 }

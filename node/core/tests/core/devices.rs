@@ -1,46 +1,24 @@
 //! Devices that were lost: who revoked them and when, and that their keys never come back.
 
-use quorate_core::{ledger::site_state, limits};
+use quorate_core::ledger::site_state;
 use quorate_proto::{
-    command::{AcceptDeviceSlips, CommandBody, CountSession, PutDevice, RevokeDevice},
-    ids::DeviceId,
-    outcome::{CommandErrorKind, Outcome, PutDeviceOutcome, RevocationOutcome, SessionOutcome},
-    query::{Answer, DeviceAnswer, DevicesAnswer, Query},
-    ring::even_split,
+    command::AcceptDeviceSlips,
+    outcome::{PutDeviceOutcome, RevocationOutcome, SessionOutcome},
+    query::{DeviceAnswer, DevicesAnswer},
     site::{Device, KeyId, Revocation, RevocationOrder},
 };
 
-use crate::common::{NINE_MS, Shard, adopt, error_kind, profile, site_code, site_key};
+use crate::common::*;
 
-fn till(number: u32) -> DeviceId {
-    DeviceId::parse(&format!("till-{number}")).unwrap()
+fn enroll(device: usize, key: u8, replace: Option<RevocationOrder>) -> CommandBody {
+    put_device(1, till(device), key, replace)
 }
 
-fn order(operator: &str) -> RevocationOrder {
-    RevocationOrder {
-        operator: operator.to_owned(),
-        reason: "stolen".to_owned(),
-    }
+fn revoke(at_site: u64, device: usize, operator: &str) -> CommandBody {
+    revoke_device(at_site, till(device), operator)
 }
 
-fn enroll(device: u32, key: u8, replace: Option<RevocationOrder>) -> CommandBody {
-    CommandBody::PutDevice(PutDevice {
-        site_code: site_code(1),
-        device_id: till(device),
-        public_key: [key; 32],
-        replace,
-    })
-}
-
-fn revoke(at_site: u64, device: u32, operator: &str) -> CommandBody {
-    CommandBody::RevokeDevice(RevokeDevice {
-        site_code: site_code(at_site),
-        device_id: till(device),
-        order: order(operator),
-    })
-}
-
-fn accept(device: u32, until_ms: Option<i64>) -> CommandBody {
+fn accept(device: usize, until_ms: Option<i64>) -> CommandBody {
     CommandBody::AcceptDeviceSlips(AcceptDeviceSlips {
         site_code: site_code(1),
         device_id: till(device),
@@ -52,7 +30,7 @@ fn done(operator: &str, at_ms: i64, slips_until_ms: Option<i64>, repeated: bool)
     Outcome::Revocation(RevocationOutcome::Done {
         revocation: Revocation {
             at_ms,
-            order: order(operator),
+            order: stolen(operator),
             slips_until_ms,
         },
         repeated,
@@ -62,39 +40,27 @@ fn done(operator: &str, at_ms: i64, slips_until_ms: Option<i64>, repeated: bool)
 /// A shard with a site that has two devices with the keys 1 and 2.
 fn shard() -> Shard {
     let mut shard = Shard::new(2, 2);
-    shard.now_ms = NINE_MS;
-    shard.apply(CommandBody::PutSites(vec![profile(1, "one")]));
+    shard.apply(put_site(1, "one"));
     for device in [1, 2] {
-        let enrolled = shard.apply(enroll(u32::from(device), device, None));
+        let enrolled = shard.apply(enroll(usize::from(device), device, None));
         assert_eq!(enrolled, Outcome::PutDevice(PutDeviceOutcome::Enrolled));
     }
     shard
 }
 
 /// The answer to a login of this device.
-fn login(shard: &Shard, device: u32) -> DeviceAnswer {
-    let query = Query::Device {
-        site_code: site_code(1),
-        device_id: till(device),
-    };
-    match shard.answer(&query) {
-        Answer::Device(answer) => answer,
-        other => panic!("not a device: {other:?}"),
-    }
+fn login(shard: &Shard, device: usize) -> DeviceAnswer {
+    shard.ask(&device_query(1, till(device)))
 }
 
-fn key(shard: &Shard, device: u32) -> Option<[u8; 32]> {
+fn key(shard: &Shard, device: usize) -> Option<[u8; 32]> {
     login(shard, device).public_key.map(Into::into)
 }
 
 fn listed(shard: &Shard) -> Vec<Device> {
-    let query = Query::Devices {
-        site_code: site_code(1),
-    };
-    match shard.answer(&query) {
-        Answer::Devices(DevicesAnswer { devices, .. }) => devices.unwrap(),
-        other => panic!("not a list of devices: {other:?}"),
-    }
+    let site_code = site_code(1);
+    let answer: DevicesAnswer = shard.ask(&Query::Devices { site_code });
+    answer.devices.unwrap()
 }
 
 fn published(shard: &Shard) -> Vec<KeyId> {
@@ -119,7 +85,7 @@ fn a_revocation_keeps_who_made_it_first_and_when() {
         shard.apply(revoke(1, 1, "lee")),
         done("kim", NINE_MS, None, true)
     );
-    let site = quorate_core::keys::site_at(&site_key(1));
+    let site = keys::site_at(&site_key(1));
     assert_eq!(shard.rows[&site], before[&site]);
 
     let unknown = [
@@ -137,7 +103,7 @@ fn a_revoked_key_is_never_enrolled_again() {
     shard.apply(revoke(1, 1, "kim"));
     // Neither for the same device nor for another, and not as a replacement.
     for device in [1, 2, 3] {
-        for replace in [None, Some(order("kim"))] {
+        for replace in [None, Some(stolen("kim"))] {
             let outcome = shard.apply(enroll(device, 1, replace));
             assert_eq!(outcome, Outcome::PutDevice(PutDeviceOutcome::KeyRevoked));
         }
@@ -147,7 +113,7 @@ fn a_revoked_key_is_never_enrolled_again() {
     let successor = shard.apply(enroll(1, 9, None));
     assert_eq!(successor, Outcome::PutDevice(PutDeviceOutcome::Enrolled));
     assert_eq!(key(&shard, 1), Some([9; 32]));
-    let again = shard.apply(enroll(1, 1, Some(order("kim"))));
+    let again = shard.apply(enroll(1, 1, Some(stolen("kim"))));
     assert_eq!(again, Outcome::PutDevice(PutDeviceOutcome::KeyRevoked));
     assert_eq!(key(&shard, 1), Some([9; 32]));
 }
@@ -158,12 +124,12 @@ fn a_replaced_key_is_revoked_in_the_same_step() {
     let conflict = shard.apply(enroll(1, 9, None));
     assert_eq!(conflict, Outcome::PutDevice(PutDeviceOutcome::KeyConflict));
 
-    let replaced = shard.apply(enroll(1, 9, Some(order("kim"))));
+    let replaced = shard.apply(enroll(1, 9, Some(stolen("kim"))));
     assert_eq!(replaced, Outcome::PutDevice(PutDeviceOutcome::Enrolled));
     assert_eq!(key(&shard, 1), Some([9; 32]));
     assert_eq!(published(&shard), [KeyId::of(&[1; 32])]);
     // A repeated call must not revoke the new key.
-    let repeated = shard.apply(enroll(1, 9, Some(order("kim"))));
+    let repeated = shard.apply(enroll(1, 9, Some(stolen("kim"))));
     let known = Outcome::PutDevice(PutDeviceOutcome::AlreadyEnrolled);
     assert_eq!(repeated, known);
     assert_eq!(key(&shard, 1), Some([9; 32]));
@@ -201,19 +167,11 @@ fn a_revocation_is_published_for_longer_than_any_session() {
 #[test]
 fn a_revoked_terminal_frees_its_place() {
     let mut shard = shard();
-    let log_in = |device| {
-        CommandBody::CountSession(CountSession {
-            site_code: site_code(1),
-            device_id: till(device),
-            terminals_max: std::num::NonZeroU32::MIN,
-            lifetime_ms: 900_000,
-        })
-    };
     let counted = Outcome::Session(SessionOutcome::Counted);
-    assert_eq!(shard.apply(log_in(1)), counted);
-    assert_ne!(shard.apply(log_in(2)), counted);
+    assert_eq!(shard.apply(log_in(1, 1, 1)), counted);
+    assert_ne!(shard.apply(log_in(1, 2, 1)), counted);
     shard.apply(revoke(1, 1, "kim"));
-    assert_eq!(shard.apply(log_in(2)), counted);
+    assert_eq!(shard.apply(log_in(1, 2, 1)), counted);
 }
 
 #[test]
@@ -270,11 +228,9 @@ fn slips_of_a_device_that_sells_much_are_accepted_up_to_a_time() {
 
 #[test]
 fn a_revoked_key_is_known_in_the_shard_of_its_id() {
-    let blocked = |shard: &Shard, key: u8| match shard.answer(&Query::KeyBlocked {
-        public_key: [key; 32],
-    }) {
-        Answer::KeyBlocked(blocked) => blocked,
-        other => panic!("not about a key: {other:?}"),
+    let blocked = |shard: &Shard, key: u8| {
+        let public_key = [key; 32];
+        shard.ask::<bool>(&Query::KeyBlocked { public_key })
     };
     let block = CommandBody::BlockKey {
         public_key: [1; 32],
@@ -287,27 +243,19 @@ fn a_revoked_key_is_known_in_the_shard_of_its_id() {
     }
     shard.summary();
 
-    let position = KeyId::of(&[1; 32]).position();
-    let parts = even_split(2);
-    let other = parts.iter().find(|part| !part.contains(position)).unwrap();
-    let mut shard = Shard::empty();
-    shard.apply(adopt(*other));
-    assert_eq!(
-        error_kind(&shard.apply(block)),
-        CommandErrorKind::WrongShard
-    );
+    let mut shard = Shard::not_owning(KeyId::of(&[1; 32]).position());
+    shard.assert_error(block, CommandErrorKind::WrongShard);
 }
 
 #[test]
 fn a_full_site_makes_room_once_the_slips_of_a_revoked_device_are_too_old() {
     let mut shard = shard();
-    let full = limits::SITE_DEVICES_MAX as u32;
+    let full = limits::SITE_DEVICES_MAX;
     shard.batch((3..=full).map(|device| enroll(device, 3, None)).collect());
     shard.apply(revoke(1, 2, "kim"));
 
     shard.now_ms += limits::DELETION_MS - 1;
-    let refused = shard.apply(enroll(full + 1, 4, None));
-    assert_eq!(error_kind(&refused), CommandErrorKind::TooMany);
+    shard.assert_error(enroll(full + 1, 4, None), CommandErrorKind::TooMany);
     shard.now_ms += 1;
     let enrolled = shard.apply(enroll(full + 1, 4, None));
     assert_eq!(enrolled, Outcome::PutDevice(PutDeviceOutcome::Enrolled));

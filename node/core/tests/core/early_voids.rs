@@ -1,20 +1,12 @@
 //! A void that overtakes its sale.
 
-use quorate_core::limits;
-use quorate_proto::{ids::ClusterVersion, outcome::CommandErrorKind, sale::VoidRefusal};
-
-use crate::common::{NINE_MS, Shard, correct, error_kind, sale, slip, use_version, void};
-
-fn shard() -> Shard {
-    Shard::new(2, 2)
-}
+use crate::common::*;
 
 #[test]
 fn the_delayed_sale_is_not_granted() {
-    let mut shard = shard();
+    let mut shard = Shard::new(2, 2);
     assert_eq!(shard.void(2, 7, 1).refused, Some(VoidRefusal::SaleNotFound));
-    let delayed = shard.apply(sale(1, 7, 2, 1));
-    assert_eq!(error_kind(&delayed), CommandErrorKind::RequestIdConflict);
+    shard.assert_error(sale(1, 7, 2, 1), CommandErrorKind::RequestIdConflict);
     assert_eq!(shard.sell(3, 7, 2).denied, None, "the ration is whole");
     assert_eq!(shard.summary().contradictions(), [""; 0]);
 }
@@ -29,7 +21,7 @@ fn before_the_third_version_it_is_granted() {
 
 #[test]
 fn only_the_site_of_the_sale_can_stop_it() {
-    let mut shard = shard();
+    let mut shard = Shard::new(2, 2);
     shard.apply(void(2, 7, 1, 9));
     shard.apply(correct(3, 7, 1));
     assert_eq!(shard.sell(1, 7, 2).denied, None);
@@ -37,7 +29,7 @@ fn only_the_site_of_the_sale_can_stop_it() {
 
 #[test]
 fn a_slip_is_still_recorded_and_the_same_void_then_undoes_it() {
-    let mut shard = shard();
+    let mut shard = Shard::new(2, 2);
     shard.void(2, 7, 1);
     shard.record_slip(slip(1, 7, 2, NINE_MS));
     assert_eq!(shard.check(7, 1).remaining, 0);
@@ -48,20 +40,19 @@ fn a_slip_is_still_recorded_and_the_same_void_then_undoes_it() {
 #[test]
 fn before_the_sixth_version_only_the_last_ones_are_kept() {
     use_version(ClusterVersion::FIFTH);
-    let mut shard = shard();
+    let mut shard = Shard::new(2, 2);
     for sale_id in 0..=limits::EARLY_VOIDS_KEPT_MAX as u64 {
         // A repeat takes no room.
         shard.void(100 + sale_id, 7, sale_id);
         shard.void(100 + sale_id, 7, sale_id);
     }
-    let second = shard.apply(sale(1, 7, 1, 1));
-    assert_eq!(error_kind(&second), CommandErrorKind::RequestIdConflict);
+    shard.assert_error(sale(1, 7, 1, 1), CommandErrorKind::RequestIdConflict);
     assert_eq!(shard.sell(0, 7, 1).denied, None);
 }
 
 #[test]
 fn no_number_of_later_voids_and_denials_lets_it_be_granted() {
-    let mut shard = shard();
+    let mut shard = Shard::new(2, 2);
     shard.sell(1, 7, 2);
     assert!(shard.sell(2, 7, 1).denied.is_some());
     shard.void(3, 7, 2);
@@ -72,7 +63,6 @@ fn no_number_of_later_voids_and_denials_lets_it_be_granted() {
     }
     shard.now_ms += 7 * limits::DAY_MS;
     for id in [2, 4, 12] {
-        let late = shard.apply(sale(id, 7, 1, 1));
-        assert_eq!(error_kind(&late), CommandErrorKind::RequestIdConflict);
+        shard.assert_error(sale(id, 7, 1, 1), CommandErrorKind::RequestIdConflict);
     }
 }

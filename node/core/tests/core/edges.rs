@@ -1,26 +1,18 @@
 //! The edges of days and weeks in Seoul, to the millisecond: rotation, weeks, rolling windows, voids, slips, and counts
 //! by day.
 
-use crate::common::{
-    CLAIMS, DAY_MS, MONDAY_MS, Shard, draft, first_page, mask, record_sale, recorded, rule,
-    sale_request, slip, void, voided,
-};
 use quorate_proto::{
-    command::CommandBody,
-    outcome::SlipResult,
-    program::{Digits, Program, ProgramDraft, Rotation, RotationDigit, Rule, WindowKind},
-    query::{Answer, Query},
-    sale::{Claims, DenialReason, SaleRequest, Verdict, VoidRefusal},
+    counts::{DayCounts, DayKey},
+    program::{Digits, Rotation, RotationDigit},
+    sale::{Claims, SaleRequest, Verdict},
 };
+
+use crate::common::*;
 
 /// Days of the week, from Monday.
 const TUESDAY: i64 = 1;
 const FRIDAY: i64 = 4;
 const SATURDAY: i64 = 5;
-
-fn midnight(day: i64) -> i64 {
-    MONDAY_MS + day * DAY_MS
-}
 
 /// The rule of March 2020: two digits a day from Monday to Friday, everybody at the weekend, one visit a week.
 fn rotating() -> Rule {
@@ -51,7 +43,7 @@ fn sell_at(shard: &mut Shard, id: u64, year: u16, at_ms: i64) -> Verdict {
         },
         ..sale_request(id, 1, 1)
     };
-    let verdict = recorded(shard.apply(record_sale(id, sale))).verdict;
+    let verdict = shard.decide(record_sale(id, sale));
     assert_eq!(verdict.decided_at_ms, at_ms);
     verdict
 }
@@ -88,12 +80,12 @@ fn a_rotation_day_lasts_from_midnight_to_midnight_in_seoul() {
 fn a_holiday_is_open_from_midnight_to_midnight() {
     // Thursday, 12 March.
     let day = 3;
-    let program = Program::new(ProgramDraft {
+    let with_holiday = ProgramDraft {
         holidays: vec![jiff::civil::date(2020, 3, 12)],
         ..draft(&[rotating()], 2)
-    });
+    };
     let mut shard = Shard::with_rules(&[rotating()]);
-    shard.apply(CommandBody::PutProgram(program.unwrap()));
+    shard.apply(put_program(with_holiday));
     for (id, at_ms, open) in [
         (1, midnight(day) - 1, false),
         (2, midnight(day), true),
@@ -126,11 +118,7 @@ fn a_visit_on_sunday_does_not_count_in_the_next_week() {
 
 #[test]
 fn a_rolling_window_drops_its_first_day_at_midnight() {
-    let rolling = Rule {
-        window: WindowKind::RollingDays(7),
-        ..rule("seven", MONDAY_MS, 3, 3)
-    };
-    let mut shard = Shard::with_rules(&[rolling]);
+    let mut shard = Shard::with_rules(&[seven_days("seven", 3, 3)]);
     shard.now_ms = midnight(1) - 1;
     shard.sell(1, 7, 1);
     shard.now_ms = midnight(1);
@@ -169,16 +157,8 @@ fn voids_are_possible_until_midnight_and_slips_count_on_the_day_of_their_sale() 
     assert_eq!(shard.void(7, 7, 5).refused, None);
     assert_eq!(shard.void(8, 7, 6).refused, None);
 
-    let answer = shard.answer(&Query::Daily {
-        program: mask(),
-        first_date: 20_200_301,
-        last_date: 20_200_331,
-        page: first_page(10),
-    });
-    let Answer::Daily(days) = answer else {
-        panic!("not days: {answer:?}");
-    };
-    let days = days.rows.iter().map(|(day, counts)| {
+    let days = shard.page::<(DayKey, DayCounts)>(&daily(20_200_301, 20_200_331, first_page(10)));
+    let days = days.iter().map(|(day, counts)| {
         let sales = (counts.online_sales, counts.paper_sales, counts.voids);
         (day.date, sales)
     });

@@ -5,29 +5,17 @@ use std::{collections::BTreeSet, fmt::Debug};
 
 use minicbor::{Decode, Encode, Encoder, bytes::ByteArray};
 use quorate_core::{
-    codec::{self, Stored},
-    ledger::{CitizenRecord, ShardFacts, StockJournal},
-    limits,
+    codec::Stored,
+    ledger::{ShardMeta, StockJournal},
 };
 use quorate_proto::{
-    command::{Batch, CommandBody, GatewayCommand},
     counts::ShadowCounts,
     encoding::{DecodeError, decode, decode_lenient, encode},
-    ids::Epoch,
-    query::{PageRequest, Query},
-    ring::RingRange,
     sale::{Correction, Goods, VoidBy},
-    stock::{AdjustmentReason, OutboxKind, StockAdjustment, StockChange, StockChangeKind},
+    stock::{AdjustmentReason, StockAdjustment},
 };
 
-use crate::{
-    common::{
-        CLAIMS, citizen, command, correct, correction, mask, profile, request, sale, site,
-        site_code,
-    },
-    samples,
-    story::Story,
-};
+use crate::{common::*, samples, story::Story};
 
 /// A value that can be encoded, decoded and compared.
 trait Value: Debug + PartialEq + Encode<()> + for<'b> Decode<'b, ()> {}
@@ -238,14 +226,10 @@ fn stories() -> [Story; 6] {
 
 /// Of all cluster versions.
 fn every_command() -> Vec<CommandBody> {
-    let later = samples::third_batches().into_iter();
-    let later = later
-        .chain(samples::fourth_batches())
-        .flat_map(|(_, batch)| batch.commands)
-        .map(|it| it.body);
+    let later = [samples::third_commands(), samples::fourth_commands()].concat();
     samples::commands()
         .into_iter()
-        .chain(later)
+        .chain(later.into_iter().map(|(_, body)| body))
         .chain(stories().into_iter().flat_map(|it| it.commands))
         .chain(crate::merge_samples::commands())
         .chain(crate::portal::commands())
@@ -262,14 +246,17 @@ fn logged_commands_are_decoded_strictly() {
         .chain(samples::fourth_system_commands())
         .chain(samples::eighth_system_commands())
         .map(|(_, command)| command)
-        .chain([crate::portal::DATE_LOSS])
+        .chain([
+            crate::portal::DATE_LOSS,
+            quorate_proto::cluster::SystemCommand::Migrate,
+        ])
         .collect();
     commands.iter().for_each(check_stored);
     check_variants(&commands);
 }
 
 #[test]
-fn a_gateway_cannot_express_the_commands_of_nodes() {
+fn a_gateway_may_not_send_the_commands_of_nodes() {
     for command in every_command() {
         let of_nodes = matches!(
             command,
@@ -286,11 +273,7 @@ fn a_gateway_cannot_express_the_commands_of_nodes() {
                 | CommandBody::Freeze(_)
                 | CommandBody::AcknowledgeInherited { .. }
         );
-        let sent = decode_lenient::<GatewayCommand>("command", &encode(&command));
-        match sent {
-            Ok(sent) => assert_eq!((CommandBody::from(sent), of_nodes), (command, false)),
-            Err(error) => assert!(of_nodes, "{command:?}: {error}"),
-        }
+        assert_eq!(command.gateways_may_send(), !of_nodes, "{command:?}");
     }
 }
 
@@ -362,12 +345,12 @@ fn records_that_break_an_invariant_are_refused() {
     let mut journal = samples::stock_journal();
     journal.changes[0].at_ms += 1;
     assert!(codec::decode::<StockJournal>(&codec::encode(&journal)).is_err());
-    let facts = ShardFacts {
+    let facts = ShardMeta {
         outbox_acknowledged: 2,
         outbox_rows: 1,
-        ..ShardFacts::default()
+        ..ShardMeta::default()
     };
-    assert!(codec::decode::<ShardFacts>(&codec::encode(&facts)).is_err());
+    assert!(codec::decode::<ShardMeta>(&codec::encode(&facts)).is_err());
 }
 
 /// The bytes with one encoded value replaced by another.
@@ -413,11 +396,7 @@ fn a_sale_with_an_invalid_field_is_refused() {
 }
 
 fn is_valid(body: CommandBody) -> bool {
-    let batch = Batch {
-        time_ms: 0,
-        commands: vec![command(body)],
-    };
-    codec::decode::<Batch>(&codec::encode(&batch)).is_ok()
+    codec::decode::<Batch>(&codec::encode(&batch_of(0, body))).is_ok()
 }
 
 #[test]
@@ -435,7 +414,7 @@ fn commands_are_bounded() {
     let put_sites = |count| CommandBody::PutSites(vec![profile(1, ""); count]);
     assert!(is_valid(put_sites(limits::SITES_PER_COMMAND_MAX)));
     assert!(!is_valid(put_sites(limits::SITES_PER_COMMAND_MAX + 1)));
-    let put_site = |len| CommandBody::PutSites(vec![profile(1, &"x".repeat(len))]);
+    let put_site = |len| put_site(1, &"x".repeat(len));
     assert!(is_valid(put_site(limits::SITE_TEXT_BYTES_MAX)));
     assert!(!is_valid(put_site(limits::SITE_TEXT_BYTES_MAX + 1)));
 
@@ -471,17 +450,7 @@ fn changes_of_stock_are_bounded() {
         };
         Adjusted(product, adjustment)
     };
-    let is_valid = |kind| {
-        is_valid(CommandBody::ChangeStock {
-            site_code: site_code(1),
-            change: StockChange {
-                request_id: request(1),
-                kind,
-                at_ms: 0,
-                device_id: None,
-            },
-        })
-    };
+    let is_valid = |kind| is_valid(change_stock(1, 1, kind));
     let most = limits::STOCK_STEPS_MAX;
     let longest = limits::STOCK_TEXT_BYTES_MAX;
     for valid in [
@@ -525,15 +494,7 @@ fn batches_and_pages_are_bounded() {
     assert!(batch(limits::TIME_MS_MAX + 1, 1).is_err());
 
     for (rows_max, valid) in [(0, false), (1, true), (500, true), (501, false)] {
-        let query = Query::Daily {
-            program: mask(),
-            first_date: 0,
-            last_date: 0,
-            page: PageRequest {
-                after: Vec::new(),
-                rows_max,
-            },
-        };
+        let query = daily(0, 0, first_page(rows_max));
         let read = decode::<Query>("query", &encode(&query));
         assert_eq!(read.is_ok(), valid, "{rows_max} rows");
     }

@@ -2,22 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use quorate_core::{
-    checkpoint, codec,
-    keys::{self, StateKind},
-    ledger::{self, CitizenRecord},
-    limits::{self, CLOCK_PROBATION_MS},
-};
+use quorate_core::{checkpoint, limits::CLOCK_PROBATION_MS};
 use quorate_proto::{
-    audit::{AuditEntry, ERASED, OperatorAction, Seal, pseudonym},
-    command::{CommandBody, DeliverStock, SetClockBack, Split},
-    ids::{ClusterVersion, ShardId},
-    outcome::{CommandErrorKind, Outcome},
-    program::{Program, ProgramDraft, ProgramError, WindowKind},
-    query::{Answer, Query},
-    ring::RingRange,
-    sale::DenialReason,
-    stock::{StockChange, StockChangeKind},
+    audit::{ERASED, OperatorAction, Seal, pseudonym},
+    command::Split,
+    program::{ProgramError, WindowKind},
 };
 
 use crate::{
@@ -72,12 +61,7 @@ impl Shard {
     /// Delivers the outbox to the shard's own sites, and empties it.
     pub(crate) fn settle(&mut self) {
         let seq = self.facts().outbox_rows;
-        self.apply(CommandBody::DeliverStock(DeliverStock {
-            source: SHARD,
-            through: seq,
-            rows: ledger::outbox_rows(&self.rows, SHARD, 0, usize::MAX).unwrap(),
-            repairs: None,
-        }));
+        self.apply(self.own_delivery(None));
         for _ in 0..2 {
             self.apply(CommandBody::AcknowledgeOutbox { seq });
             self.now_ms += limits::OUTBOX_KEPT_MS;
@@ -104,16 +88,8 @@ impl Shard {
 /// A shard with every kind of personal row, and the units that it has sold.
 fn with_everything() -> (Shard, u64) {
     let mut shard = Shard::sweeping();
-    shard.apply(CommandBody::PutSites(vec![profile(1, "Pharmacy")]));
-    shard.apply(CommandBody::ChangeStock {
-        site_code: site_code(1),
-        change: StockChange {
-            request_id: request(1),
-            kind: StockChangeKind::Received(mask().into(), 1000),
-            at_ms: 0,
-            device_id: None,
-        },
-    });
+    shard.apply(put_site(1, "Pharmacy"));
+    shard.apply(receive_at(1, 1, mask().into(), 1000));
     shard.sell(1, 1, 2);
     assert!(shard.sell(2, 1, 1).denied.is_some());
     shard.sell(3, 2, 1);
@@ -162,8 +138,7 @@ fn a_regular_buyer_keeps_the_last_70_days_only() {
         assert_eq!(shard.sell(week, 1, 2).denied, None);
         shard.pass_days(7);
     }
-    let record: CitizenRecord =
-        codec::decode(&shard.rows[&keys::citizen(&citizen(1), &mask())]).unwrap();
+    let record = shard.record(1);
     let kept: Vec<_> = record.sales.iter().map(|sale| sale.request_id).collect();
     assert_eq!(kept, Vec::from_iter((11..20).map(request)));
     shard.settle();
@@ -207,13 +182,10 @@ fn a_clock_that_is_a_year_ahead_for_days_erases_nothing() {
         shard.sell(3, 1, 1);
         shard.pass_days(CLOCK_PROBATION_MS / DAY_MS - 1);
         shard.now_ms -= 365 * DAY_MS;
-        shard.apply(CommandBody::SetClockBack(SetClockBack {
-            operator: "kim".to_owned(),
-            reason: "time server".to_owned(),
-        }));
+        shard.apply(set_back("kim", "time server"));
         shard.pass_days(20);
         assert_eq!(shard.facts().totals.grants_retired, 0);
-        assert_eq!(recorded(shard.apply(sale(1, 1, 2, 1))).verdict, first);
+        assert_eq!(shard.decide(sale(1, 1, 2, 1)), first);
         assert_eq!(shard.sales(2).len(), 1);
     }
 }
@@ -280,7 +252,7 @@ fn records_under_both_peppers_are_erased_and_their_sales_count_once() {
 /// Sweeps every shard of a restored cluster for so many days, from `now_ms` on.
 fn sweep_restored(cluster: &mut Cluster, now_ms: i64, days: i64) {
     for (shard, rows) in &mut cluster.shards {
-        let upgraded = ledger::ShardFacts {
+        let upgraded = ledger::ShardMeta {
             version: ClusterVersion::FOURTH,
             ..ledger::facts(&*rows, *shard).unwrap()
         };
@@ -313,8 +285,7 @@ fn a_removed_program_leaves_only_sums_also_after_a_restore() {
     let live = program(&[rule("r1", MONDAY_MS, 2, 2)], 1);
     shard.apply(CommandBody::PutProgram(live.removed(shard.now_ms)));
     shard.apply(CommandBody::PutProgram(live));
-    let refused = shard.apply(sale(1, 1, 2, 1));
-    assert_eq!(error_kind(&refused), CommandErrorKind::UnknownProgram);
+    shard.assert_error(sale(1, 1, 2, 1), CommandErrorKind::UnknownProgram);
 
     let of_program = [&PERSONAL[..5], &[StateKind::DayCounts]].concat();
     let mut restored = Cluster::restored(&[(1, shard.rows.clone())].into(), 2);
@@ -327,17 +298,6 @@ fn a_removed_program_leaves_only_sums_also_after_a_restore() {
     assert_eq!(shard.count(&of_program), 0);
     assert_eq!(shard.summary().programs, []);
     assert_eq!(shard.verified_units(), units);
-}
-
-fn audit_log(shard: &Shard) -> Vec<AuditEntry> {
-    let query = Query::Audit {
-        after: 0,
-        entries_max: 500,
-    };
-    match shard.answer(&query) {
-        Answer::Audit(entries) => entries,
-        other => panic!("no audit log: {other:?}"),
-    }
 }
 
 #[test]
@@ -355,11 +315,11 @@ fn the_audit_log_forgets_people_and_keeps_its_hashes() {
     shard.enter(ClusterVersion::FOURTH);
     shard.pass_days(limits::AUDIT_PEOPLE_KEPT_MS / DAY_MS - 1);
     shard.apply(look(&person));
-    let before = audit_log(&shard);
+    let before = shard.audit_log(0, 500);
     assert!(before.iter().all(|entry| entry.action.subject != ERASED));
 
     shard.pass_days(2);
-    let after = audit_log(&shard);
+    let after = shard.audit_log(0, 500);
     for (old, new) in before.iter().zip(&after) {
         let expected = old.without_person().filter(|_| old.number <= 300);
         assert_eq!(new, expected.as_ref().unwrap_or(old));

@@ -3,41 +3,28 @@
 use std::{collections::BTreeMap, num::NonZeroU32};
 
 use proptest::{collection::vec, prelude::any};
-use quorate_core::{
-    codec,
-    keys::{self, StateKind},
-    ledger::CitizenRecord,
-    limits,
-};
 use quorate_proto::{
-    command::{CommandBody, RecordSlip, SettleSale},
+    command::SettleSale,
     counts::{DayCounts, DayKey},
     id_scheme::DefinedScheme,
-    ids::{ClusterVersion, ProductId},
-    outcome::{CommandErrorKind, Outcome, SettleOutcome, SlipOutcome, SlipResult},
+    ids::ProductId,
+    outcome::{SettleOutcome, SlipOutcome},
     program::{
-        Allowance, CardUse, Exception, Limit, Names, Period, Product, Program, ProgramDraft,
-        ProgramError, Rotation, RotationDates, RotationDigit, Rule, RuleState, StockLevels, sample,
+        Allowance, CardUse, Exception, Limit, Names, Period, Product, ProgramError, Rotation,
+        RotationDates, RotationDigit, RuleState, StockLevels, sample,
     },
     quantity::{Amount, Decimals},
-    query::{Page, Query, TimeRange},
     register::{
-        BlockCards, Entitlement, ImportOutcome, ImportRegisterRows, RegisterRow, RowChange,
-        SetRegisterRow,
+        BlockCards, Entitlement, Hold, ImportOutcome, ImportRegisterRows, RegisterRow, RowChange,
+        SetRegisterRow, update::SetHold,
     },
-    ring::RingRange,
     sale::{
-        Confirmation, DenialDetail, DenialReason, Goods, Sale, SaleRequest, SettleRefusal,
-        SlipRejection, Terms, Verdict, VoidBy,
+        Confirmation, DenialDetail, Goods, Sale, SaleRequest, SettleRefusal, Terms, Verdict, VoidBy,
     },
-    stock::{ListedSale, StockChange, StockChangeKind},
+    stock::ListedSale,
 };
 
-use crate::common::{
-    self, CLAIMS, DAY_MS, MONDAY_MS, NINE_MS, Shard, adopt, also_by, citizen, error_kind,
-    first_page, is_latest, mask, profile, record_sale, recorded, request, review, run_random,
-    site_code, void,
-};
+use crate::common::{self, *};
 
 fn amount(text: &str) -> Amount {
     text.parse().unwrap()
@@ -193,19 +180,28 @@ pub(crate) fn entitlement(class: &str, members: u16, until: Option<&str>) -> Ent
         members,
         until: until.map(|date| date.parse().unwrap()),
         then: until.map(|_| "large".parse().unwrap()),
-        from: None,
-        reference: None,
-        site: None,
-        next: None,
+        ..Entitlement::default()
     }
 }
 
-pub(crate) fn register(who: u64, class: &str, members: u16) -> CommandBody {
+pub(crate) fn set_row(who: u64, entitlement: Entitlement, dated_ms: Option<i64>) -> CommandBody {
     CommandBody::SetRegisterRow(SetRegisterRow {
         citizen: citizen(who),
         program: mask(),
-        entitlement: entitlement(class, members, None),
-        dated_ms: None,
+        entitlement,
+        dated_ms,
+    })
+}
+
+pub(crate) fn register(who: u64, class: &str, members: u16) -> CommandBody {
+    set_row(who, entitlement(class, members, None), None)
+}
+
+pub(crate) fn hold(who: u64, is_held: bool, ordered_ms: i64) -> CommandBody {
+    CommandBody::SetHold(SetHold {
+        citizen: citizen(who),
+        program: mask(),
+        hold: Hold::new(is_held, ordered_ms),
     })
 }
 
@@ -224,7 +220,7 @@ impl Shard {
         shard.batch(vec![
             adopt(RingRange::FULL),
             CommandBody::PutProgram(program()),
-            CommandBody::PutSites(vec![profile(1, "Shop")]),
+            put_site(1, "Shop"),
             register(7, "large", 2),
         ]);
         shard.pass_days(0);
@@ -233,8 +229,7 @@ impl Shard {
 
     /// Whether the holder's record has nothing but the date of their row, and who has stated that.
     pub(crate) fn has_only_date_of(&self, who: u64) -> bool {
-        let stored = &self.rows[&keys::citizen(&citizen(who), &mask())];
-        let record: CitizenRecord = codec::decode(stored).unwrap();
+        let record = self.record(who);
         let row = RegisterRow {
             dated_ms: record.row.as_ref().unwrap().dated_ms,
             ..RegisterRow::default()
@@ -252,16 +247,15 @@ impl Shard {
     }
 
     pub(crate) fn rice_left(&self) -> u32 {
-        let verdict = Verdict::try_from(self.answer(&Query::Check(rice(7, 1).0)));
-        verdict.unwrap().remaining
+        self.ask::<Verdict>(&Query::Check(rice(7, 1).0)).remaining
     }
 
     fn settled(&mut self, command: CommandBody) -> SettleOutcome {
-        self.apply(command).try_into().unwrap()
+        self.outcome(command)
     }
 
     pub(crate) fn uploaded(&mut self, command: CommandBody) -> SlipOutcome {
-        self.apply(command).try_into().unwrap()
+        self.outcome(command)
     }
 
     /// What site 1 has handed over of each product, by its stock.
@@ -273,15 +267,8 @@ impl Shard {
     }
 
     pub(crate) fn today(&self) -> DayCounts {
-        let (program, page) = (mask(), first_page(10));
-        let query = Query::Daily {
-            program,
-            first_date: 0,
-            last_date: 90_000_101,
-            page,
-        };
-        let days = Page::<(DayKey, DayCounts)>::try_from(self.answer(&query));
-        days.unwrap().rows.pop().unwrap().1
+        let mut days = self.page::<(DayKey, DayCounts)>(&daily(0, 90_000_101, first_page(10)));
+        days.pop().unwrap().1
     }
 }
 
@@ -303,10 +290,7 @@ fn a_repeated_basket_gets_its_first_answer_after_it_was_settled() {
     assert_eq!(shard.decide(basket.sale(1)), first);
     assert_eq!(shard.decide(rice(7, 5001).sale(2)), denied);
     for other in [rice(7, 4000), Order::of(7, &[("rice", 4000), ("oil", 1)])] {
-        assert_eq!(
-            error_kind(&shard.apply(other.sale(1))),
-            CommandErrorKind::RequestIdConflict
-        );
+        shard.assert_error(other.sale(1), CommandErrorKind::RequestIdConflict);
     }
 }
 
@@ -336,10 +320,7 @@ fn a_settlement_is_made_once_and_repeats_its_answer() {
         rice(7, 1).sale(2),
         void(2, 7, 1, 1),
     ] {
-        assert_eq!(
-            error_kind(&shard.apply(reused)),
-            CommandErrorKind::RequestIdConflict
-        );
+        shard.assert_error(reused, CommandErrorKind::RequestIdConflict);
     }
     assert_eq!(shard.void(4, 7, 1).quantity, 2500);
     assert_eq!((shard.rice_left(), shard.handed_over()), (9000, vec![1000]));
@@ -355,7 +336,7 @@ fn a_slip_settles_an_open_sale_once_also_upwards() {
         (first.result, first.over_by),
         (SlipResult::OverQuotaRecorded, 2000)
     );
-    assert_eq!(shard.uploaded(pumped()).result, SlipResult::Duplicate);
+    shard.assert_result(pumped(), SlipResult::Duplicate);
     let other = shard.uploaded(rice(7, 3000).slip(1, NINE_MS)).result;
     assert_eq!(
         other,
@@ -381,10 +362,7 @@ fn a_slip_above_the_largest_sale_settles_only_after_its_confirmation() {
         (SlipResult::AwaitsConfirmation, 6000)
     );
     shard.pass_days(2);
-    assert_eq!(
-        shard.uploaded(review(1, 7, true)).result,
-        SlipResult::OverQuotaRecorded
-    );
+    shard.assert_result(review(1, 7, true), SlipResult::OverQuotaRecorded);
     assert_eq!(shard.handed_over(), [2_000_000]);
 }
 
@@ -415,18 +393,12 @@ fn a_site_lists_every_line_as_it_was_settled() {
     shard.decide(Order::of(7, &[("oil", 4), ("rice", 1500)]).sale(1));
     shard.settled(settle(2, 7, 1, &[("oil", 3), ("rice", 0)]));
     assert_eq!(shard.handed_over(), [3, 0]);
-    let sold = TimeRange {
-        from_ms: 0,
-        to_ms: i64::MAX,
-    };
     let query = Query::SiteSales {
         site_code: site_code(1),
-        sold,
+        sold: ALL_TIME,
         page: first_page(10),
     };
-    let listed = Page::<ListedSale>::try_from(shard.answer(&query))
-        .unwrap()
-        .rows;
+    let listed = shard.page::<ListedSale>(&query);
     let lines: Vec<_> = listed
         .iter()
         .map(|it| (it.sale.quantity, it.sale.granted))
@@ -437,15 +409,7 @@ fn a_site_lists_every_line_as_it_was_settled() {
 #[test]
 fn a_site_that_sells_out_is_counted_once_a_day() {
     let mut shard = Shard::extended();
-    let receive = |id, product: &str, steps| CommandBody::ChangeStock {
-        site_code: site_code(1),
-        change: StockChange {
-            request_id: request(id),
-            kind: StockChangeKind::Received(product.parse().unwrap(), steps),
-            at_ms: 0,
-            device_id: None,
-        },
-    };
+    let receive = |id, product: &str, steps| receive_at(id, 1, product.parse().unwrap(), steps);
     shard.batch(vec![receive(1, "oil", 4), receive(2, "rice", 2500)]);
     shard.decide(Order::of(7, &[("oil", 1), ("rice", 500)]).sale(3));
     shard.settle();
@@ -465,11 +429,7 @@ fn erased_sales_count_until_their_window_ends_and_then_leave_nothing() {
             shard.pass_days(7);
         }
         shard.pass_days(100);
-        let stored = |shard: &Shard| {
-            let record = &shard.rows[&quorate_core::keys::citizen(&citizen(7), &mask())];
-            quorate_core::codec::decode::<quorate_core::ledger::CitizenRecord>(record).unwrap()
-        };
-        assert_eq!(stored(&shard).sales, []);
+        assert_eq!(shard.record(7).sales, []);
         let denied = shard.decide(rice(7, 1).sale(10));
         let midnight_ms = MONDAY_MS + 2 * DAY_MS;
         assert_eq!(denied.next_eligible_ms, Some(midnight_ms + 365 * DAY_MS));
@@ -477,7 +437,7 @@ fn erased_sales_count_until_their_window_ends_and_then_leave_nothing() {
         assert_eq!(shard.rice_left(), 10_000);
         shard.pass_days(120);
         assert_eq!(
-            (stored(&shard).totals, stored(&shard).usage),
+            (shard.record(7).totals, shard.record(7).usage),
             (Vec::new(), None)
         );
         assert_eq!(shard.handed_over(), [20, 90_000]);
@@ -488,22 +448,13 @@ fn erased_sales_count_until_their_window_ends_and_then_leave_nothing() {
 fn a_row_that_entitles_to_nothing_is_erased_but_its_block_stays() {
     also_by(ClusterVersion::FIFTH, || {
         let stored = |shard: &Shard, who| {
-            let key = keys::citizen(&citizen(who), &mask());
-            let record = quorate_core::codec::decode(shard.rows.get(&key)?);
-            let record: quorate_core::ledger::CitizenRecord = record.unwrap();
+            let record: CitizenRecord = codec::decode(shard.rows.get(&record_key(who))?).unwrap();
             Some(*record.row.unwrap())
         };
         let ending = |who, until, has_successor: bool| {
-            let entitlement = entitlement("small", 1, Some(until));
-            CommandBody::SetRegisterRow(SetRegisterRow {
-                citizen: citizen(who),
-                program: mask(),
-                entitlement: Entitlement {
-                    then: entitlement.then.filter(|_| has_successor),
-                    ..entitlement
-                },
-                dated_ms: None,
-            })
+            let mut entitlement = entitlement("small", 1, Some(until));
+            entitlement.then = entitlement.then.filter(|_| has_successor);
+            set_row(who, entitlement, None)
         };
         let mut shard = Shard::extended();
         shard.batch(vec![
@@ -520,7 +471,7 @@ fn a_row_that_entitles_to_nothing_is_erased_but_its_block_stays() {
         shard.pass_days(69);
         assert_eq!(rows(&shard), expected);
         shard.pass_days(3);
-        let block = quorate_proto::register::RegisterRow {
+        let block = RegisterRow {
             card_serial: 1,
             ..Default::default()
         };
@@ -529,7 +480,7 @@ fn a_row_that_entitles_to_nothing_is_erased_but_its_block_stays() {
             // The date of a correction stays, so that no older file undoes it. The size of a household goes.
             for (index, card_serial) in [(0, 0), (1, 1), (2, 0), (5, 0)] {
                 let dated_ms = Some(NINE_MS);
-                expected[index] = Some(quorate_proto::register::RegisterRow {
+                expected[index] = Some(RegisterRow {
                     dated_ms,
                     card_serial,
                     ..block
@@ -574,13 +525,8 @@ fn an_import_replaces_only_rows_that_are_not_later_than_its_file() {
             dated_ms,
             rows: rows.collect(),
         };
-        let outcome = shard.apply(CommandBody::ImportRegisterRows(command));
-        ImportOutcome::try_from(outcome)
-            .unwrap()
-            .changes
-            .into_iter()
-            .flatten()
-            .collect::<Vec<_>>()
+        let outcome: ImportOutcome = shard.outcome(CommandBody::ImportRegisterRows(command));
+        outcome.changes.into_iter().flatten().collect::<Vec<_>>()
     };
     use RowChange::{Added, Outdated, Replaced, Unchanged};
     assert_eq!(import(MONDAY_MS, &[(7, 9), (8, 1)]), [Outdated, Added]);
@@ -594,8 +540,10 @@ fn an_import_replaces_only_rows_that_are_not_later_than_its_file() {
 #[test]
 fn an_exception_is_reported_like_a_slip_beyond_the_ration() {
     let mut shard = Shard::extended();
-    let unknown = shard.apply(rice(7, 1).exception("whim").sale(1));
-    assert_eq!(error_kind(&unknown), CommandErrorKind::UnknownException);
+    shard.assert_error(
+        rice(7, 1).exception("whim").sale(1),
+        CommandErrorKind::UnknownException,
+    );
     assert_eq!(
         shard
             .decide(rice(7, 12_000).exception("storm").sale(1))
@@ -619,8 +567,7 @@ fn an_exception_is_reported_like_a_slip_beyond_the_ration() {
 #[test]
 fn whole_units_from_a_gateway_that_lacks_the_program_are_not_taken_for_steps() {
     let mut shard = Shard::extended();
-    let refused = shard.apply(common::sale(1, 7, 2, 1));
-    assert_eq!(error_kind(&refused), CommandErrorKind::UnknownProgram);
+    shard.assert_error(common::sale(1, 7, 2, 1), CommandErrorKind::UnknownProgram);
     let kept = shard.record_slip(common::slip(2, 7, 2, NINE_MS)).result;
     assert_eq!(kept, SlipResult::Rejected(SlipRejection::UnknownProgram));
 }

@@ -1,19 +1,15 @@
 //! The feed of one shard. `tests/faults/years` follows it through splits, restores and repairs.
 
-use quorate_core::{keys::StateKind, limits};
 use quorate_proto::{
-    command::CommandBody,
     feed::{FeedEntry, FeedPage, FeedReference},
-    ids::ClusterVersion,
-    query::Query,
-    register::{Entitlement, HolderAnswer, SetRegisterRow},
-    stock::{AdjustmentReason, OutboxKind},
+    register::{Entitlement, HolderAnswer},
+    stock::AdjustmentReason,
 };
 
 use crate::{
     books,
     common::*,
-    extended::{Order, entitlement, register, rice, settle},
+    extended::{Order, entitlement, register, rice, set_row, settle},
     story::Story,
 };
 
@@ -24,24 +20,21 @@ fn reference() -> Option<FeedReference> {
     FeedReference::parse("6f1c2a4e-93d7-4b58-8a10-5e2f7c9d3b61")
 }
 
+fn referenced(class: &str, until: Option<&str>) -> Entitlement {
+    Entitlement {
+        reference: reference(),
+        then: None,
+        ..entitlement(class, 1, until)
+    }
+}
+
 fn with_reference(who: u64, class: &str, until: Option<&str>) -> CommandBody {
-    CommandBody::SetRegisterRow(SetRegisterRow {
-        citizen: citizen(who),
-        program: mask(),
-        entitlement: Entitlement {
-            reference: reference(),
-            then: None,
-            ..entitlement(class, 1, until)
-        },
-        dated_ms: None,
-    })
+    set_row(who, referenced(class, until), None)
 }
 
 impl Shard {
     fn feed(&self, after: u64, events_max: u32) -> FeedPage {
-        self.answer(&Query::Feed { after, events_max })
-            .try_into()
-            .unwrap()
+        self.ask(&Query::Feed { after, events_max })
     }
 }
 
@@ -81,13 +74,12 @@ impl Story {
                 events_max: 2,
             },
         ];
-        Self {
-            commands,
-            outcomes,
-            answers: queries.iter().map(|query| shard.answer(query)).collect(),
-            queries,
-            shard,
+        let mut story = Self::asking(queries, shard, commands, outcomes);
+        // The pinned page is from a node that sent no time.
+        if let Answer::Feed(page) = &mut story.answers[1] {
+            page.now_ms = None;
         }
+        story
     }
 }
 
@@ -188,16 +180,8 @@ fn a_reference_lapses_only_with_the_last_day_of_its_row() {
     ]);
     shard.pass_days(500);
     let stored = [1, 2].map(|who| {
-        let (citizen, program, claims) = (citizen(who), mask(), CLAIMS);
-        let holder = HolderAnswer::try_from(shard.answer(&Query::Holder {
-            citizen,
-            program,
-            claims,
-        }));
-        holder
-            .unwrap()
-            .row
-            .and_then(|row| row.entitlement.reference)
+        let holder: HolderAnswer = shard.ask(&holder_query(who));
+        holder.row.and_then(|row| row.entitlement.reference)
     });
     assert_eq!(stored, [reference(), None]);
 }
@@ -207,13 +191,11 @@ fn a_late_slip_and_its_void_name_the_owner_of_their_day() {
     let mut shard = Shard::extended();
     shard.batch(vec![ON, with_reference(1, "large", None)]);
     shard.pass_days(2);
-    let CommandBody::SetRegisterRow(mut sold) = with_reference(1, "large", None) else {
-        unreachable!()
-    };
+    let mut sold = referenced("large", None);
     let next_owner = FeedReference::parse("11111111-93d7-4b58-8a10-5e2f7c9d3b61");
-    sold.entitlement.reference = next_owner;
+    sold.reference = next_owner;
     shard.batch(vec![
-        CommandBody::SetRegisterRow(sold),
+        set_row(1, sold, None),
         rice(1, 5).slip(1, NINE_MS + 1),
         correct(2, 1, 1),
         rice(1, 5).sale(3),

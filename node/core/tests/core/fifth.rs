@@ -1,17 +1,10 @@
 //! The story of the fifth cluster version.
 
-use quorate_core::version::Logged as _;
-use quorate_proto::{
-    command::{CommandBody, DeliverStock},
-    ids::ClusterVersion,
-    query::Query,
-    register::ImportRegisterRows,
-    stock::{StockChange, StockChangeKind},
-};
+use quorate_proto::register::ImportRegisterRows;
 
 use crate::{
-    common::{CLAIMS, NINE_MS, SHARD, Shard, citizen, mask, request, site_code, use_version, void},
-    extended::{self, Order, block, entitlement, register, settle},
+    common::*,
+    extended::{self, Order, block, entitlement, register, rice, settle},
     story::Story,
 };
 
@@ -21,15 +14,7 @@ impl Story {
         let mut shard = Shard::extended();
         let mut commands = vec![
             CommandBody::PutProgram(extended::program().with_version(2)),
-            CommandBody::ChangeStock {
-                site_code: site_code(1),
-                change: StockChange {
-                    request_id: request(20),
-                    kind: StockChangeKind::Received("rice".parse().unwrap(), 1_000_001),
-                    at_ms: 0,
-                    device_id: None,
-                },
-            },
+            receive_at(20, 1, "rice".parse().unwrap(), 1_000_001),
             register(1, "large", 2),
             CommandBody::ImportRegisterRows(ImportRegisterRows {
                 program: mask(),
@@ -39,45 +24,17 @@ impl Story {
             block(2, 1),
             Order::of(1, &[("rice", 1500), ("oil", 2)]).sale(1),
             settle(2, 1, 1, &[("rice", 0), ("oil", 1)]),
-            Order::of(1, &[("rice", 90_000)]).or_less().sale(3),
-            Order::of(1, &[("rice", 20_000)]).slip(3, NINE_MS),
-            Order::of(1, &[("rice", 999_000)])
-                .exception("storm")
-                .sale(4),
+            rice(1, 90_000).or_less().sale(3),
+            rice(1, 20_000).slip(3, NINE_MS),
+            rice(1, 999_000).exception("storm").sale(4),
             void(5, 1, 1, 1),
-            Order::of(2, &[("rice", 1)]).card(0).sale(6),
+            rice(2, 1).card(0).sale(6),
             Order::of(2, &[("oil", 1)]).card(1).slip(7, NINE_MS),
         ];
         let mut outcomes = shard.batch(commands.clone());
-        let rows = quorate_core::ledger::outbox_rows(&shard.rows, SHARD, 0, usize::MAX).unwrap();
-        let delivery = CommandBody::DeliverStock(DeliverStock {
-            source: SHARD,
-            through: shard.facts().outbox_rows,
-            rows,
-            repairs: None,
-        });
+        let delivery = shard.own_delivery(None);
         outcomes.push(shard.apply(delivery.clone()));
         commands.push(delivery);
-        let queries = vec![Query::Holder {
-            citizen: citizen(2),
-            program: mask(),
-            claims: CLAIMS,
-        }];
-        Self {
-            commands,
-            outcomes,
-            answers: queries.iter().map(|query| shard.answer(query)).collect(),
-            queries,
-            shard,
-        }
-    }
-}
-
-#[test]
-fn what_the_fourth_version_cannot_decode_needs_the_fifth() {
-    for batch in Story::of_fifth().batches() {
-        if !matches!(batch.commands[0].body, CommandBody::VoidSale(_)) {
-            assert_eq!(batch.since(), ClusterVersion::FIFTH, "{batch:?}");
-        }
+        Self::asking(vec![holder_query(2)], shard, commands, outcomes)
     }
 }

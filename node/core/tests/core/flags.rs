@@ -1,14 +1,6 @@
 //! What reports say of slips and exceptions: by what held when they were sold, and after later settlements and voids.
 
-use quorate_proto::{
-    command::CommandBody,
-    outcome::SlipResult,
-    program::{Product, Program, ProgramDraft},
-    query::{Page, Query, TimeRange},
-    sale::{DenialDetail, DenialReason},
-    site::SiteProfile,
-    stock::ListedSale,
-};
+use quorate_proto::{program::Product, sale::DenialDetail, stock::ListedSale};
 
 use crate::{
     common::*,
@@ -21,37 +13,22 @@ pub(crate) type Fault = (String, u32, u32, DenialReason, Option<DenialDetail>);
 impl Shard {
     pub(crate) fn faults(&mut self) -> Vec<Fault> {
         self.settle();
-        let sold = TimeRange {
-            from_ms: 0,
-            to_ms: i64::MAX,
+        let fault = |(_, ListedSale { sale, .. }): ReportRow| {
+            let ((reason, detail), product) = (sale.fault().unwrap(), sale.product.to_string());
+            (product, sale.quantity, sale.over_by, reason, detail)
         };
-        let answer = self.answer(&Query::Irregular {
-            sold,
-            page: first_page(99),
-        });
-        let page = Page::<(Option<SiteProfile>, ListedSale)>::try_from(answer).unwrap();
-        let faults = page.rows.into_iter().map(|(_, ListedSale { sale, .. })| {
-            let (reason, detail) = sale.fault().unwrap();
-            (
-                sale.product.to_string(),
-                sale.quantity,
-                sale.over_by,
-                reason,
-                detail,
-            )
-        });
-        faults.collect()
+        self.irregular(99).into_iter().map(fault).collect()
     }
 }
 
 fn over(product: &str, steps: u32, over_by: u32) -> Fault {
-    (
-        product.to_owned(),
-        steps,
-        over_by,
-        DenialReason::OverLimit,
-        None,
-    )
+    let reason = DenialReason::OverLimit;
+    (product.to_owned(), steps, over_by, reason, None)
+}
+
+fn not_entitled(product: &str, steps: u32) -> Fault {
+    let (reason, detail) = (DenialReason::OverLimit, Some(DenialDetail::NotEntitled));
+    (product.to_owned(), steps, steps, reason, detail)
 }
 
 #[test]
@@ -62,17 +39,7 @@ fn a_slip_to_a_holder_without_a_ration_is_wholly_beyond_it() {
         (outcome.result, outcome.over_by),
         (SlipResult::OverQuotaRecorded, 200_000)
     );
-    let not_entitled = Some(DenialDetail::NotEntitled);
-    assert_eq!(
-        shard.faults(),
-        [(
-            "rice".to_owned(),
-            200_000,
-            200_000,
-            DenialReason::OverLimit,
-            not_entitled
-        )]
-    );
+    assert_eq!(shard.faults(), [not_entitled("rice", 200_000)]);
     assert_eq!(
         (
             shard.today().still_over_quota(),
@@ -95,7 +62,7 @@ fn a_slip_is_judged_by_the_class_the_card_and_the_program_of_its_time() {
     shard.now_ms += DAY_MS;
     let mut draft: ProgramDraft = extended::program().with_version(2).to_draft();
     draft.rules[0].sale_quantity_max = 1;
-    let stricter = CommandBody::PutProgram(Program::new(draft).unwrap());
+    let stricter = put_program(draft);
     shard.batch(vec![register(7, "other", 1), block(7, 1), stricter]);
     let lawful = shard.uploaded(rice(7, 9000).card(0).slip(1, NINE_MS));
     assert_eq!(
@@ -124,16 +91,12 @@ fn a_slip_from_before_its_product_was_added_is_reported() {
     draft
         .products
         .push(Product::new("salt".parse().unwrap(), "Salt"));
-    shard.apply(CommandBody::PutProgram(Program::new(draft).unwrap()));
+    shard.apply(put_program(draft));
     shard.uploaded(Order::of(7, &[("salt", 100)]).slip(1, shard.now_ms));
     assert_eq!(shard.faults(), []);
 
     shard.uploaded(Order::of(7, &[("salt", 200)]).slip(2, NINE_MS));
-    let (reason, detail) = (DenialReason::OverLimit, Some(DenialDetail::NotEntitled));
-    assert_eq!(
-        shard.faults(),
-        [("salt".to_owned(), 200, 200, reason, detail)]
-    );
+    assert_eq!(shard.faults(), [not_entitled("salt", 200)]);
 }
 
 #[test]

@@ -1,23 +1,18 @@
 //! Enrolment codes in the record of a site, and the lists of all sites' devices.
 
 use quorate_proto::{
-    command::{CommandBody, PutDevice, RevokeDevice},
     fleet::{
         self, IssueCodes, IssuedCodes, KeyHolder, SiteCodes, SiteFleet, WantedTills, WithdrawCodes,
     },
-    limits::DAY_MS,
-    outcome::Outcome,
-    query::{DevicesAnswer, Page, PageRequest, Query},
-    site::RevocationOrder,
+    query::DevicesAnswer,
 };
 
-use crate::common::{NINE_MS, Shard, first_page, profile, site_code};
+use crate::common::*;
 
 use WantedTills::{Next, Number, Total};
 
 fn shard() -> Shard {
     let mut shard = Shard::new(2, 2);
-    shard.now_ms = NINE_MS;
     shard.apply(CommandBody::PutSites(
         (1..=5).map(|it| profile(it, "one")).collect(),
     ));
@@ -48,23 +43,11 @@ fn withdraw(shard: &mut Shard, number: Option<u16>) -> WithdrawCodes {
 }
 
 fn enrol(shard: &mut Shard, site: u64, number: u16, key: u8) {
-    shard.apply(CommandBody::PutDevice(PutDevice {
-        site_code: site_code(site),
-        device_id: fleet::till(number).unwrap(),
-        public_key: [key; 32],
-        replace: None,
-    }));
+    shard.apply(put_device(site, fleet::till(number).unwrap(), key, None));
 }
 
 fn revoke(shard: &mut Shard, site: u64, number: u16) {
-    shard.apply(CommandBody::RevokeDevice(RevokeDevice {
-        site_code: site_code(site),
-        device_id: fleet::till(number).unwrap(),
-        order: RevocationOrder {
-            operator: "first".to_owned(),
-            reason: "stolen".to_owned(),
-        },
-    }));
+    shard.apply(revoke_device(site, fleet::till(number).unwrap(), "first"));
 }
 
 #[test]
@@ -91,7 +74,7 @@ fn a_repeated_order_adds_only_what_the_site_lacks() {
     assert_eq!(issue(shard, Total(2)), [(1, true), (2, true)]);
     let first = codes(shard);
     shard.now_ms += DAY_MS;
-    shard.apply(CommandBody::PutSites(vec![profile(1, "renamed")]));
+    shard.apply(put_site(1, "renamed"));
     assert_eq!(issue(shard, Total(2)), [(1, false), (2, false)]);
     assert_eq!(codes(shard), first);
     enrol(shard, 1, 1, 1);
@@ -99,11 +82,7 @@ fn a_repeated_order_adds_only_what_the_site_lacks() {
     assert_eq!(issue(shard, Total(3)), [(2, false), (3, true)]);
     revoke(shard, 1, 1);
     assert_eq!(issue(shard, Total(3)), [(2, false), (3, false), (4, true)]);
-    shard.apply(CommandBody::SuspendSite {
-        site_code: site_code(1),
-        suspended: true,
-        closed: true,
-    });
+    shard.apply(suspend(1, true, true));
     assert_eq!(issue(shard, Total(5)), []);
     let unknown = IssueCodes::new(site_code(9), Total(1), NINE_MS, 7);
     assert_eq!(
@@ -146,23 +125,13 @@ fn the_lists_cover_every_site_page_by_page() {
     enrol(shard, 2, 1, 8);
     revoke(shard, 3, 1);
     issue(shard, Total(2));
-    let (mut holders, mut page) = (Vec::new(), Some(first_page(2)));
-    while let Some(asked) = page {
-        let found = shard.answer(&Query::KeyHolders {
-            public_key: [7; 32],
-            page: asked,
-        });
-        let found = Page::<KeyHolder>::try_from(found).unwrap();
-        holders.extend(found.rows.iter().map(|it| (it.site_code, it.is_revoked)));
-        let next = Some(found.next).filter(|next| !next.is_empty());
-        page = next.map(|after| PageRequest { after, rows_max: 2 });
-    }
+    let public_key = [7; 32];
+    let found = shard.all_pages::<KeyHolder>(2, |page| Query::KeyHolders { public_key, page });
+    let mut holders = Vec::from_iter(found.iter().map(|key| (key.site_code, key.is_revoked)));
     holders.sort_unstable();
     assert_eq!(holders, [1, 3, 5].map(|site| (site_code(site), site == 3)));
 
-    let mut sites = Page::<SiteFleet>::try_from(shard.answer(&Query::Fleet(first_page(9))))
-        .unwrap()
-        .rows;
+    let mut sites = shard.page::<SiteFleet>(&Query::Fleet(first_page(9)));
     sites.sort_by_key(|it| it.profile.code);
     let counts: Vec<_> = sites
         .iter()

@@ -8,23 +8,17 @@
 use std::{fmt::Write as _, fs, path::PathBuf};
 
 use data_encoding::HEXLOWER;
-use quorate_core::{codec, keys, ledger::CitizenRecord};
+use quorate_core::codec::Stored;
 use quorate_proto::{
     cluster::{SettingChange, SystemCommand},
     desk::DeskGuards,
-    ids::{NodeId, ReplicaId, RuleId, ShardId},
-    ring::RingRange,
+    ids::{NodeId, ReplicaId, RuleId},
     set_aside::{RecordName, SetAsideRecord},
-    stock::OutboxKind,
     time::LocalDay,
     trust::{ChangeId, TrustMark},
 };
 
-use crate::{
-    common::{NINE_MS, citizen, mask, request, site_code, site_key},
-    samples,
-    story::Story,
-};
+use crate::{common::*, samples, story::Story};
 
 /// Environment variable: if it is set, the files are written instead of compared.
 const UPDATE: &str = "QUORATE_UPDATE_GOLDEN";
@@ -68,11 +62,27 @@ fn check(file: &str, vectors: &[(&str, Vec<u8>)]) {
     );
 }
 
+fn stored<T: Stored>(
+    values: Vec<(&'static str, T)>,
+) -> impl Iterator<Item = (&'static str, Vec<u8>)> {
+    values
+        .into_iter()
+        .map(|(name, value)| (name, codec::encode(&value)))
+}
+
+/// Each command as a batch of its own.
+fn logged(
+    commands: Vec<(&'static str, CommandBody)>,
+) -> impl Iterator<Item = (&'static str, Vec<u8>)> {
+    let encode = |(name, body)| (name, codec::encode(&batch_of(NINE_MS, body)));
+    commands.into_iter().map(encode)
+}
+
 #[test]
 fn keys_are_unchanged() {
     let shard = ShardId(7);
     let (first, end) = keys::data_range(RingRange::FULL);
-    let (site, product) = (site_key(1), samples::product());
+    let (site, product, record) = (site_key(1), samples::product(), record_key(1));
     let vectors = [
         ("applied", keys::applied(shard)),
         ("facts", keys::facts(shard)),
@@ -90,14 +100,11 @@ fn keys_are_unchanged() {
             "retired-units",
             keys::retired_units(shard, &site_code(1), &product),
         ),
-        ("citizen", keys::citizen(&citizen(1), &mask())),
-        (
-            "older-sale",
-            keys::older_sale(&keys::citizen(&citizen(1), &mask()), request(1)),
-        ),
+        ("citizen", record.clone()),
+        ("older-sale", keys::older_sale(&record, request(1))),
         (
             "unconfirmed-slip",
-            keys::unconfirmed_slip(&keys::citizen(&citizen(1), &mask()), request(1)),
+            keys::unconfirmed_slip(&record, request(1)),
         ),
         ("watermark", keys::watermark(shard, ShardId(8))),
         ("site", keys::site_at(&site)),
@@ -129,7 +136,7 @@ fn keys_are_unchanged() {
 #[test]
 fn keys_of_the_sixth_version_are_unchanged() {
     let (shard, site) = (ShardId(7), site_key(1));
-    let record = keys::citizen(&citizen(1), &mask());
+    let record = record_key(1);
     let day = LocalDay::of_utc(NINE_MS);
     let vectors = [
         (
@@ -216,9 +223,8 @@ fn values_are_unchanged() {
         ("site-sessions", codec::encode(&samples::site_sessions())),
         ("revoked-key", codec::encode(&samples::revoked_key())),
     ];
-    let commands = samples::system_commands().into_iter();
-    let commands = commands.chain(samples::second_system_commands());
-    vectors.extend(commands.map(|(name, command)| (name, codec::encode(&command))));
+    vectors.extend(stored(samples::system_commands()));
+    vectors.extend(stored(samples::second_system_commands()));
     vectors.extend(samples::raft_rows());
     check("values.hex", &vectors);
 }
@@ -226,20 +232,16 @@ fn values_are_unchanged() {
 #[test]
 fn values_of_the_third_version_are_unchanged() {
     let mut vectors = samples::third_values();
-    let batches = samples::third_batches().into_iter();
-    vectors.extend(batches.map(|(name, batch)| (name, codec::encode(&batch))));
-    let commands = samples::third_system_commands().into_iter();
-    vectors.extend(commands.map(|(name, command)| (name, codec::encode(&command))));
+    vectors.extend(logged(samples::third_commands()));
+    vectors.extend(stored(samples::third_system_commands()));
     check("values-third.hex", &vectors);
 }
 
 #[test]
 fn values_of_the_fourth_version_are_unchanged() {
     let mut vectors = samples::fourth_values();
-    let batches = samples::fourth_batches().into_iter();
-    vectors.extend(batches.map(|(name, batch)| (name, codec::encode(&batch))));
-    let commands = samples::fourth_system_commands().into_iter();
-    vectors.extend(commands.map(|(name, command)| (name, codec::encode(&command))));
+    vectors.extend(logged(samples::fourth_commands()));
+    vectors.extend(stored(samples::fourth_system_commands()));
     check("values-fourth.hex", &vectors);
 }
 
@@ -274,12 +276,8 @@ fn values_of_the_seventh_version_are_unchanged() {
     view.desk_guards = Some(guards);
     let mut vectors = Story::of_payments().encoded();
     vectors.push(("view-with-desk-guards", codec::encode(&view)));
-    vectors.push((
-        "system-guard-desk",
-        codec::encode(&SystemCommand::ChangeSetting(SettingChange::GuardDesk(
-            guards,
-        ))),
-    ));
+    let guard = SystemCommand::ChangeSetting(SettingChange::GuardDesk(guards));
+    vectors.push(("system-guard-desk", codec::encode(&guard)));
     let to = TrustMark::new(ChangeId::new(9), Some(ChangeId::new(7)));
     view.trust = Some(TrustMark::new(ChangeId::new(5), None));
     let advance = SystemCommand::ChangeSetting(SettingChange::AdvanceTrust {
@@ -298,9 +296,8 @@ fn values_of_the_eighth_version_are_unchanged() {
     view.goal = Some(samples::goal());
     view.shards[0].leaving = Some(ReplicaId(1));
     view.shards[0].pinned_leader = Some(NodeId(2));
-    let commands = samples::eighth_system_commands().into_iter();
     let mut vectors = vec![("view-with-goal", codec::encode(&view))];
-    vectors.extend(commands.map(|(name, command)| (name, codec::encode(&command))));
+    vectors.extend(stored(samples::eighth_system_commands()));
     vectors.push(crate::imports::history::encoded());
     vectors.extend(crate::merge_samples::encoded());
     vectors.extend(crate::portal::encoded());

@@ -1,28 +1,20 @@
 //! Grants, and the answer to what a holder can buy now. `tests/faults/years` mixes them with peppers, splits, restores and rebuilds.
 
-use quorate_core::{
-    codec, keys,
-    ledger::{self, CitizenRecord, Situation},
-    limits::GRANTS_KEPT_MAX,
-    version::Logged as _,
-};
+use quorate_core::{ledger::Situation, limits::GRANTS_KEPT_MAX};
 use quorate_proto::{
     balance::{BalanceAnswer, HolderQuery},
-    command::CommandBody,
     grant::{GiveGrant, GrantOutcome, GrantRefusal},
     id_scheme::IdScheme,
-    ids::{ClusterVersion, SiteType},
-    outcome::CommandErrorKind,
-    program::{Allowance, Digits, Limit, Period, Rotation, RotationDigit, Rule, sample},
+    ids::SiteType,
+    program::{Allowance, Digits, Limit, Period, Rotation, RotationDigit, sample},
     quantity::Amount,
-    query::Query,
-    register::{Hold, RegisterRow, statement::SetHold},
-    sale::{DenialDetail, DenialReason},
+    register::RegisterRow,
+    sale::DenialDetail,
 };
 
 use crate::{
     common::*,
-    extended::{block, register, rice},
+    extended::{block, hold, register, rice},
     story::Story,
 };
 
@@ -40,17 +32,11 @@ fn grant(id: u64, who: u64, lines: &[(&str, u32)]) -> CommandBody {
 
 impl Shard {
     fn give(&mut self, command: CommandBody) -> GrantOutcome {
-        self.apply(command).try_into().unwrap()
+        self.outcome(command)
     }
 
-    fn balance(&self, who: u64, card_serial: Option<u32>) -> BalanceAnswer {
-        let query = Query::Balance(holder(who, card_serial));
-        self.answer(&query).try_into().unwrap()
-    }
-
-    fn stored(&self, who: u64) -> Option<CitizenRecord> {
-        let bytes = self.rows.get(&keys::citizen(&citizen(who), &mask()))?;
-        Some(codec::decode(bytes).unwrap())
+    pub(crate) fn balance(&self, who: u64, card_serial: Option<u32>) -> BalanceAnswer {
+        self.ask(&Query::Balance(holder(who, card_serial)))
     }
 }
 
@@ -66,20 +52,8 @@ impl Story {
         ];
         let outcomes = shard.batch(commands.clone());
         let queries = vec![Query::Balance(holder(1, Some(0)))];
-        Self {
-            commands,
-            outcomes,
-            answers: queries.iter().map(|query| shard.answer(query)).collect(),
-            queries,
-            shard,
-        }
+        Self::asking(queries, shard, commands, outcomes)
     }
-}
-
-#[test]
-fn a_grant_needs_the_sixth_version() {
-    let versions: Vec<_> = Story::of_grants().batches().map(|it| it.since()).collect();
-    assert_eq!(versions[1..], [ClusterVersion::SIXTH; 3]);
 }
 
 #[test]
@@ -99,8 +73,7 @@ fn a_grant_replaces_a_stolen_ration_once_and_moves_no_stock() {
     assert!(std::mem::take(&mut repeated.repeated));
     assert_eq!((repeated, shard.rice_left()), (first, 2000));
     for conflicting in [grant(2, 7, &[("rice", 6000)]), grant(3, 7, &[("rice", 1)])] {
-        let kind = error_kind(&shard.apply(conflicting));
-        assert_eq!(kind, CommandErrorKind::RequestIdConflict);
+        shard.assert_error(conflicting, CommandErrorKind::RequestIdConflict);
     }
     assert_eq!(shard.handed_over(), [14_000]);
     assert_eq!(shard.summary().contradictions(), [""; 0]);
@@ -176,15 +149,10 @@ fn explain_counts_grants() {
 #[test]
 fn a_grant_that_would_not_help_is_refused_and_writes_nothing() {
     let mut shard = Shard::extended();
-    let (citizen, hold) = (citizen(9), Hold::new(true, NINE_MS));
     shard.batch(vec![
         register(8, "small", 1),
         register(9, "large", 1),
-        CommandBody::SetHold(SetHold {
-            citizen,
-            program: mask(),
-            hold,
-        }),
+        hold(9, true, NINE_MS),
     ]);
     for id in 0..GRANTS_KEPT_MAX as u64 {
         assert_eq!(shard.give(grant(100 + id, 7, &[("rice", 1)])).refused, None);
@@ -199,8 +167,10 @@ fn a_grant_that_would_not_help_is_refused_and_writes_nothing() {
     ] {
         assert_eq!(shard.give(grant(1, who, &[line])).refused, Some(why));
     }
-    let unknown = error_kind(&shard.apply(grant(1, 8, &[("salt", 1)])));
-    assert_eq!(unknown, CommandErrorKind::UnknownProduct);
+    shard.assert_error(
+        grant(1, 8, &[("salt", 1)]),
+        CommandErrorKind::UnknownProduct,
+    );
     assert_eq!(shard.rows, before);
 
     let mut closed = Shard::with_rules(&[rule("r1", NINE_MS + DAY_MS, 2, 2)]);
@@ -213,12 +183,12 @@ fn the_case_is_erased_with_the_sales_and_the_quantity_when_no_window_needs_it() 
     let mut shard = Shard::extended();
     shard.give(grant(1, 7, &[("rice", 2000)]));
     shard.pass_days(300);
-    let grants = shard.stored(7).unwrap().grants;
+    let grants = shard.record(7).grants;
     assert_eq!((grants.len(), &grants[0].order), (1, &None));
     let of_the_year = shard.balance(7, None).balance.unwrap().standings[1].allowed;
     assert_eq!(of_the_year, Amount::whole(102));
     shard.pass_days(110);
-    assert_eq!(shard.stored(7).unwrap().grants, []);
+    assert_eq!(shard.record(7).grants, []);
 
     // A record that has nothing else goes with it.
     let mut weekly = Shard::sweeping();
@@ -226,7 +196,7 @@ fn the_case_is_erased_with_the_sales_and_the_quantity_when_no_window_needs_it() 
     weekly.pass_days(34);
     assert!(weekly.give(grant(1, 7, &[("mask", 2)])).repeated);
     weekly.pass_days(60);
-    assert_eq!(weekly.stored(7), None);
+    assert_eq!(weekly.rows.get(&record_key(7)), None);
 }
 
 #[test]

@@ -1,14 +1,12 @@
 //! IDs of schemes that the program does not accept.
 
 use quorate_proto::{
-    command::RecordSlip,
+    counts::{DayCounts, DayKey},
     id_scheme::IdScheme,
-    outcome::SlipResult,
-    query::{Answer, Query},
-    sale::{DenialReason, SaleRequest},
+    sale::{SaleRequest, Verdict},
 };
 
-use crate::common::{NINE_MS, Shard, first_page, mask, record_sale, recorded, sale_request, slip};
+use crate::common::*;
 
 /// One unit for another key of the same person: the number was typed under another scheme.
 fn of_scheme(id_scheme: IdScheme) -> SaleRequest {
@@ -24,16 +22,14 @@ fn a_person_has_no_second_ration_under_another_scheme() {
     assert_eq!(shard.sell(1, 7, 2).denied, None);
     let refused = Some(DenialReason::IdSchemeNotAccepted);
     for (id, scheme) in [(2, IdScheme::TwNid), (3, IdScheme::Voucher)] {
-        let Answer::Check(checked) = shard.answer(&Query::Check(of_scheme(scheme))) else {
-            panic!("not a verdict");
-        };
+        let checked: Verdict = shard.ask(&Query::Check(of_scheme(scheme)));
         assert_eq!((checked.denied, checked.next_eligible_ms), (refused, None));
-        let sold = recorded(shard.apply(record_sale(id, of_scheme(scheme)))).verdict;
+        let sold = shard.decide(record_sale(id, of_scheme(scheme)));
         assert_eq!((sold.denied, sold.next_eligible_ms), (refused, None));
     }
     assert!(shard.sales(8).is_empty());
     let accepted = record_sale(4, of_scheme(IdScheme::KrRrn));
-    assert_eq!(recorded(shard.apply(accepted)).verdict.denied, None);
+    assert_eq!(shard.decide(accepted).denied, None);
 }
 
 #[test]
@@ -52,16 +48,8 @@ fn recorded_sales_with_a_wrong_check_digit_are_counted() {
         sale: mistyped,
         ..slip(5, 7, 1, NINE_MS - 1)
     });
-    let query = Query::Daily {
-        program: mask(),
-        first_date: 20_200_101,
-        last_date: 20_991_231,
-        page: first_page(500),
-    };
-    let Answer::Daily(days) = shard.answer(&query) else {
-        panic!("not days");
-    };
-    let counts: Vec<_> = days.rows.iter().map(|(_, day)| day.id_mismatches).collect();
+    let days = shard.page::<(DayKey, DayCounts)>(&daily(20_200_101, 20_991_231, first_page(500)));
+    let counts: Vec<_> = days.iter().map(|(_, day)| day.id_mismatches).collect();
     assert_eq!(counts, [3]);
 }
 

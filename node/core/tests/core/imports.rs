@@ -5,40 +5,30 @@ pub(crate) mod listing;
 mod sequences;
 
 use jiff::civil::date;
-use quorate_core::{
-    distrust::{Distrust, Reapplied},
-    keys, limits,
-    version::Logged as _,
-};
+use quorate_core::distrust::{Distrust, Reapplied};
 use quorate_proto::{
-    audit::AuditEntry,
     cluster::ClusterView,
-    command::CommandBody,
-    ids::{ClusterVersion, RingPosition},
-    outcome::{CommandErrorKind, Outcome},
-    query::Query,
+    ids::RingPosition,
     register::{
-        Entitlement, Hold, HolderAnswer, RegisterRow, RowChange, RowOutcome,
+        Entitlement, HolderAnswer, RegisterRow, RowChange, RowOutcome,
         import::{
             AdvanceImport, Cursor, File, Guards, Import, ImportRows, ListImports, Row, RowCounts,
             RowEffects, SetGuards, Stamp, State, Step,
         },
         scan::{Job, Scan, Scanned},
-        statement::{CorrectRow, SetHold, Statement},
+        update::{CorrectRow, RowUpdate},
     },
     sale::DenialDetail,
 };
 
 use crate::{
-    common::{
-        CLAIMS, DAY_MS, MONDAY_MS, NINE_MS, SHARD, Shard, citizen, error_kind, mask, use_version,
-    },
-    extended::{entitlement, register, rice},
+    common::*,
+    extended::{entitlement, hold, register, rice},
     story::Story,
 };
 
-fn whole(class: &str, members: u16) -> Statement {
-    Statement::new(entitlement(class, members, None), 0)
+fn whole(class: &str, members: u16) -> RowUpdate {
+    RowUpdate::new(entitlement(class, members, None), 0)
 }
 
 fn file(dated_ms: i64, content: u8, is_complete: bool) -> File {
@@ -96,20 +86,12 @@ fn scan(from: RingPosition, job: Job) -> Scan {
     Scan { program, from, job }
 }
 
-fn correct(who: u64, statement: Statement, decided_ms: i64) -> CommandBody {
+fn correct(who: u64, statement: RowUpdate, decided_ms: i64) -> CommandBody {
     CommandBody::CorrectRow(CorrectRow {
         citizen: citizen(who),
         program: mask(),
         statement,
         decided_ms,
-    })
-}
-
-fn hold(who: u64, is_held: bool, ordered_ms: i64) -> CommandBody {
-    CommandBody::SetHold(SetHold {
-        citizen: citizen(who),
-        program: mask(),
-        hold: Hold::new(is_held, ordered_ms),
     })
 }
 
@@ -124,14 +106,15 @@ fn require_approval(operator: &str, required: bool) -> CommandBody {
 
 impl Shard {
     fn advanced(&mut self, operator: &str, number: u32, step: Step) -> Import {
-        *Box::try_from(self.apply(advance(operator, number, step))).unwrap()
+        *self.outcome::<Box<Import>>(advance(operator, number, step))
     }
 
-    fn refusal(&mut self, operator: &str, number: u32, step: Step) -> String {
-        match self.apply(advance(operator, number, step)) {
-            Outcome::Error(error) => error.detail,
-            other => panic!("{other:?}"),
-        }
+    /// Takes a step that must be refused with these words.
+    #[track_caller]
+    fn assert_refused(&mut self, operator: &str, number: u32, step: Step, words: &str) {
+        let outcome = self.apply(advance(operator, number, step));
+        let is_refused = matches!(&outcome, Outcome::Error(error) if error.detail.contains(words));
+        assert!(is_refused, "{outcome:?}");
     }
 
     fn write_rows(&mut self, stamp: Stamp, lines: &[(u64, u64, &str)]) -> Vec<RowChange> {
@@ -159,12 +142,7 @@ impl Shard {
     }
 
     fn row_of(&self, who: u64) -> Option<RegisterRow> {
-        let query = Query::Holder {
-            citizen: citizen(who),
-            program: mask(),
-            claims: CLAIMS,
-        };
-        HolderAnswer::try_from(self.answer(&query)).unwrap().row
+        self.ask::<HolderAnswer>(&holder_query(who)).row
     }
 
     fn classes<const N: usize>(&self, holders: [u64; N]) -> String {
@@ -175,7 +153,7 @@ impl Shard {
     }
 
     fn change(&mut self, command: CommandBody) -> RowChange {
-        RowOutcome::try_from(self.apply(command)).unwrap().change
+        self.outcome::<RowOutcome>(command).change
     }
 }
 
@@ -272,26 +250,16 @@ fn a_late_attempt_never_overwrites_a_newer_row() {
         correct(1, whole("small", 1), ahead_ms),
         hold(1, true, ahead_ms),
     ] {
-        assert_eq!(
-            error_kind(&shard.apply(command)),
-            CommandErrorKind::InTheFuture
-        );
+        shard.assert_error(command, CommandErrorKind::InTheFuture);
     }
 }
 
 #[test]
 fn a_scan_meets_every_row_once_whatever_lies_between_them() {
     let (mut shard, holders) = (Shard::extended(), 2 * limits::SCANNED_ROWS_MAX as u64);
-    shard.batch(
-        (100..100 + holders / 2)
-            .map(|who| register(who, "small", 2))
-            .collect(),
-    );
-    shard.batch(
-        (100 + holders / 2..100 + holders)
-            .map(|who| register(who, "small", 2))
-            .collect(),
-    );
+    for half in [100..100 + holders / 2, 100 + holders / 2..100 + holders] {
+        shard.batch(half.map(|who| register(who, "small", 2)).collect());
+    }
     // One holder has more rows than a page.
     for id in 0..(limits::SCANNED_ROWS_MAX + limits::SALES_KEPT_MAX + 1) as u64 {
         shard.apply(rice(100, 1).sale(id + 1));
@@ -350,7 +318,7 @@ fn a_holder_gets_nothing_before_their_first_day_and_is_told_when() {
         from: Some(date(2020, 3, 13)),
         ..entitlement("small", 1, None)
     };
-    shard.apply(correct(1, Statement::of(values), NINE_MS));
+    shard.apply(correct(1, RowUpdate::of(values), NINE_MS));
     // A caller that knows no first day does not remove it.
     shard.apply(register(1, "small", 2));
     let verdict = shard.decide(rice(1, 1).sale(1));
@@ -372,13 +340,9 @@ fn one_operator_alone_can_neither_import_nor_undo_nor_lift_the_requirement() {
             (1, State::AwaitsApproval)
         );
     }
-    assert!(shard.refusal("first", 1, wrote(0)).contains("awaits"));
-    assert!(
-        shard
-            .refusal("first", 1, begin(1))
-            .contains("another operator")
-    );
-    assert!(shard.refusal("second", 1, begin(2)).contains("other rows"));
+    shard.assert_refused("first", 1, wrote(0), "awaits");
+    shard.assert_refused("first", 1, begin(1), "another operator");
+    shard.assert_refused("second", 1, begin(2), "other rows");
     assert_eq!(shard.advanced("second", 1, begin(1)).state, State::Writing);
     assert_eq!(shard.advanced("second", 1, wrote(0)).state, State::Done);
 
@@ -399,17 +363,9 @@ fn nobody_is_ended_unless_all_rows_are_known_to_be_in_place() {
     let mut shard = Shard::extended();
     let begin = |content| Step::Begin(file(MONDAY_MS, content, true));
     shard.advanced("first", 0, begin(1));
-    assert!(
-        shard
-            .refusal("first", 1, Step::EndLacking)
-            .contains("not in place")
-    );
+    shard.assert_refused("first", 1, Step::EndLacking, "not in place");
     shard.advanced("first", 1, wrote(1));
-    assert!(
-        shard
-            .refusal("first", 1, Step::EndLacking)
-            .contains("not in place")
-    );
+    shard.assert_refused("first", 1, Step::EndLacking, "not in place");
 
     shard.import_file(file(MONDAY_MS, 2, true), &[(2, 1, "small")]);
     let CommandBody::AdvanceImport(mut after_repair) = advance("first", 2, Step::EndLacking) else {
@@ -420,14 +376,12 @@ fn nobody_is_ended_unless_all_rows_are_known_to_be_in_place() {
         ..ClusterView::default()
     };
     after_repair.history = repaired.history();
-    let refused = shard.apply(CommandBody::AdvanceImport(after_repair));
-    assert_eq!(error_kind(&refused), CommandErrorKind::ImportState);
-    shard.now_ms += 8 * DAY_MS;
-    assert!(
-        shard
-            .refusal("first", 2, Step::EndLacking)
-            .contains("days ago")
+    shard.assert_error(
+        CommandBody::AdvanceImport(after_repair),
+        CommandErrorKind::ImportState,
     );
+    shard.now_ms += 8 * DAY_MS;
+    shard.assert_refused("first", 2, Step::EndLacking, "days ago");
 }
 
 #[test]
@@ -443,9 +397,8 @@ fn count_undo_and_erase(version: ClusterVersion) {
         let import = shard.import_file(file(MONDAY_MS + DAY_MS, 1, false), &[(2, 1, "small")]);
         assert_eq!((import.number, import.counts.added), (1, 2));
     }
-    let (after, entries_max) = (0, 9);
-    let log = Vec::<AuditEntry>::try_from(shard.answer(&Query::Audit { after, entries_max }));
-    let [entry] = &log.unwrap()[..] else {
+    let log = shard.audit_log(0, 9);
+    let [entry] = &log[..] else {
         panic!("not one entry")
     };
     for part in ["import 1: 2 added", &"01".repeat(32), "holders.csv"] {
@@ -457,19 +410,15 @@ fn count_undo_and_erase(version: ClusterVersion) {
     shard.clone().advanced("first", 1, Step::Undo);
     shard.import_file(file(MONDAY_MS + DAY_MS, 3, false), &[(2, 1, "other")]);
     if version == ClusterVersion::SIXTH {
-        assert!(
-            shard
-                .refusal("first", 1, Step::Undo)
-                .contains("import 3 has followed")
-        );
+        shard.assert_refused("first", 1, Step::Undo, "import 3 has followed");
     } else {
         shard.clone().advanced("first", 1, Step::Undo);
     }
 
     shard.pass_days(36);
-    assert!(shard.refusal("first", 3, Step::Undo).contains("35 days"));
+    shard.assert_refused("first", 3, Step::Undo, "35 days");
     shard.pass_days(40);
-    let record = &shard.rows[&keys::citizen(&citizen(1), &mask())];
+    let record = &shard.rows[&record_key(1)];
     assert!(
         !record.windows(5).any(|it| it == b"small"),
         "the earlier values are erased"
@@ -500,7 +449,7 @@ impl Story {
             superseded: 0,
         };
         let commands = vec![
-            correct(1, Statement::of(values), MONDAY_MS),
+            correct(1, RowUpdate::of(values), MONDAY_MS),
             correct(4, whole("small", 1), MONDAY_MS),
             hold(1, true, NINE_MS),
             require_approval("first", true),
@@ -526,28 +475,17 @@ impl Story {
                 rows_max: 9,
             }),
         ];
-        Self {
-            commands,
-            outcomes,
-            answers: queries.iter().map(|query| shard.answer(query)).collect(),
-            queries,
-            shard,
-        }
+        Self::asking(queries, shard, commands, outcomes)
     }
 }
 
 #[test]
-fn all_of_it_needs_the_sixth_version() {
+fn the_story_has_no_error() {
     let story = Story::of_imports();
     assert!(
         !story
             .outcomes
             .iter()
             .any(|it| matches!(it, Outcome::Error(_)))
-    );
-    assert!(
-        story
-            .batches()
-            .all(|it| it.since() == ClusterVersion::SIXTH)
     );
 }

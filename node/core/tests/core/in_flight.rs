@@ -4,22 +4,14 @@
 
 use std::collections::BTreeMap;
 
-use crate::common::{
-    DAY_MS, MONDAY_MS, NINE_MS, Rows, SHARD, Shard, also_by, is_latest, profile, program, recorded,
-    request, rule, run_random, sale, slip, void, voided,
-};
 use proptest::{
     collection::vec,
     prelude::{Just, Strategy, any, prop_oneof},
 };
-use quorate_core::{StateReader as _, keys};
-use quorate_proto::{
-    command::CommandBody,
-    ids::{ClusterVersion, RuleId, ShardId},
-    outcome::Outcome,
-    program::{Rule, RuleState},
-    ring::RingRange,
-};
+use quorate_core::StateReader as _;
+use quorate_proto::{ids::RuleId, program::RuleState};
+
+use crate::common::*;
 
 /// Rules that a program may list, by number; each has a limit of its own.
 const RULES: usize = 5;
@@ -284,7 +276,7 @@ impl World {
 fn run(batches: &[(i64, bool, Vec<Action>)]) {
     let plan = Plan::new();
     let mut shard = Shard::with_rules(&plan.rules);
-    shard.apply(CommandBody::PutSites(vec![profile(1, "one")]));
+    shard.apply(put_site(1, "one"));
     // Rows of another shard in the same store are not part of a snapshot.
     let foreign = keys::facts(ShardId(2));
     shard.rows.insert(foreign.clone(), b"foreign".to_vec());

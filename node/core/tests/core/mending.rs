@@ -1,15 +1,9 @@
 //! What a repaired shard lacks of the sales of a replica that was given up, and the commands that add it.
 
-use quorate_core::ledger;
 use quorate_proto::{
-    command::CommandBody,
-    ids::Epoch,
     limits::REPAIR_STEP,
     mending::{KeptSale, Mending},
-    outcome::SlipResult,
-    program::{BirthYearLimit, BirthYears, Rule},
-    repair::Reopen,
-    ring::RingRange,
+    program::{BirthYearLimit, BirthYears},
     sale::{Confirmation, Sale},
 };
 
@@ -39,7 +33,7 @@ fn mend(new: &mut Shard, old: &Shard) -> Vec<Mending> {
             Mending::Nothing | Mending::Blocked(_) => None,
         });
         match next {
-            Some(step) => drop(new.apply(step.into())),
+            Some(step) => drop(new.apply(step)),
             None => return lacking,
         }
     }
@@ -80,10 +74,7 @@ fn lost_sales_are_recorded_once_with_their_time_and_denials_are_not() {
     assert_eq!(find(&new, 2, 3), None);
     assert!(find(&new, 1, 1).unwrap().void().is_some());
     assert!(new.void(5, 3, 4).repeated);
-    assert_eq!(
-        new.record_slip(paper[1].clone()).result,
-        SlipResult::Duplicate
-    );
+    new.assert_slip(paper[1].clone(), SlipResult::Duplicate);
     new.settle();
     assert_eq!(new.verified_units(), 6);
 }
@@ -192,11 +183,8 @@ fn nothing_is_kept_longer_than_the_ledger_would_keep_it() {
 fn two_histories_differ_from_the_last_entry_of_the_earliest_repair_that_one_lacks() {
     let repair = |shard: &mut Shard, number| {
         shard.now_ms += DAY_MS;
-        shard.apply(CommandBody::Reopen(Reopen {
-            range: RingRange::FULL,
-            epoch: Epoch(number * REPAIR_STEP),
-            outbox_rows: Some(0),
-        }));
+        let epoch = Epoch(number * REPAIR_STEP);
+        shard.apply(reopen(RingRange::FULL, epoch, Some(0)));
     };
     let notes = |shard: &Shard| ledger::book_notes(&shard.rows, SHARD).unwrap().unwrap();
     let mut old = Shard::new(2, 2);

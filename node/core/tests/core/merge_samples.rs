@@ -1,18 +1,15 @@
 //! The values that merges store, log and send.
 
-use quorate_core::ledger::{Heritage, ShardFacts, Watermark};
+use quorate_core::ledger::{Predecessors, ShardMeta, Watermark};
 use quorate_proto::{
     cluster::ClusterView,
-    command::CommandBody,
     encoding::encode,
-    ids::{NodeId, ReplicaId, ShardId},
+    ids::{NodeId, ReplicaId},
     merge::{Merge, MergedShard},
     operation::OperationKind,
-    query::Query,
-    ring::RingRange,
 };
 
-use crate::samples;
+use crate::{common::*, samples};
 
 fn merge() -> Merge {
     Merge {
@@ -46,10 +43,10 @@ pub(crate) fn view() -> ClusterView {
     }
 }
 
-pub(crate) fn facts() -> ShardFacts {
-    ShardFacts {
+pub(crate) fn facts() -> ShardMeta {
+    ShardMeta {
         frozen: Some(merge()),
-        heritage: Some(Heritage {
+        heritage: Some(Predecessors {
             predecessors: [(ShardId(1), samples::shard_facts())].into(),
             outbox_rows_forgotten: 2,
         }),

@@ -3,20 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use crate::common::{
-    DAY_MS, MONDAY_MS, Shard, also_by, error_kind, is_latest, recorded, request, run_random, sale,
-    void, voided,
-};
 use proptest::{
     collection::vec,
     prelude::{Just, Strategy, prop_oneof},
 };
-use quorate_proto::{
-    ids::ClusterVersion,
-    ids::RequestId,
-    outcome::{CommandErrorKind, Outcome},
-    sale::{Sale, VoidRefusal},
-};
+use quorate_proto::{ids::RequestId, sale::Sale};
+
+use crate::common::*;
 
 const LIMIT: u32 = 5;
 /// More than a week allows: such a sale is always denied.
@@ -62,13 +55,9 @@ struct Model {
 }
 
 impl Model {
-    fn week(at: i64) -> i64 {
-        (at - MONDAY_MS).div_euclid(WEEK_MS)
-    }
-
     fn week_sales(&self, at: i64) -> impl Iterator<Item = &Sold> {
         let sales = self.sales.iter().rev();
-        sales.filter(move |sale| Self::week(sale.at) == Self::week(at) && sale.voided_at.is_none())
+        sales.filter(move |sale| week_of(sale.at) == week_of(at) && sale.voided_at.is_none())
     }
 
     fn remaining(&self, at: i64) -> u32 {
@@ -96,12 +85,11 @@ impl Model {
             .rposition(known)
             .ok_or(VoidRefusal::SaleNotFound)?;
         let sold = self.sales[index];
-        let day = |at: i64| (at - MONDAY_MS).div_euclid(DAY_MS);
         if sold.site != site {
             Err(VoidRefusal::OtherSite)
         } else if sold.voided_at.is_some() {
             Err(VoidRefusal::AlreadyVoided)
-        } else if day(sold.at) != day(at) {
+        } else if day_of(sold.at) != day_of(at) {
             Err(VoidRefusal::TooLate)
         } else {
             Ok(index)
@@ -147,7 +135,7 @@ fn run(batches: &[(Pause, Vec<Action>)]) {
             Pause::None => clock_ms,
             Pause::Ms(ms) => clock_ms + ms,
             Pause::WeekEdge(ms) => {
-                (MONDAY_MS + (Model::week(clock_ms) + 1) * WEEK_MS + ms).max(clock_ms)
+                (MONDAY_MS + (week_of(clock_ms) + 1) * WEEK_MS + ms).max(clock_ms)
             }
             Pause::Back(ms) => clock_ms - ms,
         };
@@ -256,7 +244,7 @@ fn compare_sale(model: &mut Model, outcome: Outcome, id: u64, quantity: u32, sit
         (granted, false)
     );
     assert_eq!((verdict.remaining, verdict.limit), (remaining, LIMIT));
-    let week_end = MONDAY_MS + (Model::week(at) + 1) * WEEK_MS;
+    let week_end = MONDAY_MS + (week_of(at) + 1) * WEEK_MS;
     let must_wait = remaining == 0 || (!granted && quantity <= LIMIT);
     assert_eq!(verdict.next_eligible_ms, must_wait.then_some(week_end));
     assert_eq!(verdict.window.unwrap().end_ms, week_end);

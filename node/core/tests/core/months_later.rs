@@ -1,24 +1,19 @@
 //! Where erasure meets a new pepper, a new rule or an old file. The simulation of years draws all of this at random.
 
-use quorate_core::{keys::StateKind, limits};
 use quorate_proto::{
-    command::{CommandBody, RecordSlip, ReviewLargeSale},
-    ids::{ClusterVersion, PepperEpoch},
-    outcome::{SlipOutcome, SlipResult},
-    program::{
-        Allowance, Limit, Period, Product, Program, ProgramDraft, Rule, WindowKind, ZoneRules,
-        sample,
-    },
+    command::ReviewLargeSale,
+    ids::PepperEpoch,
+    outcome::SlipOutcome,
+    program::{Allowance, Limit, Period, Product, WindowKind, ZoneRules, sample},
     quantity::Amount,
-    query::{Page, Query},
-    register::{Entitlement, RowChange, RowOutcome, SetRegisterRow},
-    sale::{DenialReason, Goods, SaleRequest},
+    register::{Entitlement, RowChange, RowOutcome},
+    sale::{Goods, SaleRequest},
     set_aside::RecordName,
 };
 
 use crate::{
     common::*,
-    extended::{entitlement, rice},
+    extended::{entitlement, rice, set_row},
 };
 
 fn yearly(id: &str, from_ms: i64, units: u32, products: &[&str]) -> Rule {
@@ -33,20 +28,9 @@ fn yearly(id: &str, from_ms: i64, units: u32, products: &[&str]) -> Rule {
 }
 
 impl Shard {
-    fn put(&mut self, draft: ProgramDraft) {
-        self.apply(CommandBody::PutProgram(Program::new(draft).unwrap()));
-    }
-
     fn import(&mut self, who: u64, entitlement: Entitlement, dated_ms: i64) -> RowChange {
-        let row = SetRegisterRow {
-            citizen: citizen(who),
-            program: mask(),
-            entitlement,
-            dated_ms: Some(dated_ms),
-        };
-        RowOutcome::try_from(self.apply(CommandBody::SetRegisterRow(row)))
-            .unwrap()
-            .change
+        let outcome: RowOutcome = self.outcome(set_row(who, entitlement, Some(dated_ms)));
+        outcome.change
     }
 }
 
@@ -66,10 +50,10 @@ fn a_frequent_buyer_is_erased_although_the_time_zone_has_moved_a_sale_to_another
             });
         }
         let an_hour_ahead = ZoneRules::bundled("Australia/Brisbane");
-        shard.put(ProgramDraft {
+        shard.apply(put_program(ProgramDraft {
             zone_rules: an_hour_ahead,
             ..draft(&rules, 1)
-        });
+        }));
         shard.pass_days(120);
         assert_eq!(shard.count(&[StateKind::OlderSale]), 0);
         assert_eq!(shard.check(7, 1).remaining, 800);
@@ -79,9 +63,11 @@ fn a_frequent_buyer_is_erased_although_the_time_zone_has_moved_a_sale_to_another
 #[test]
 fn an_erased_sale_keeps_its_product() {
     let products = ["adult", "child"].map(|id| Product::new(id.parse().unwrap(), id));
-    let with = |rules: &[Rule], version| ProgramDraft {
-        products: products.to_vec(),
-        ..draft(rules, version)
+    let put = |rules: &[Rule], version| {
+        put_program(ProgramDraft {
+            products: products.to_vec(),
+            ..draft(rules, version)
+        })
     };
     let child = |quantity: u32| SaleRequest {
         goods: Goods {
@@ -90,17 +76,12 @@ fn an_erased_sale_keeps_its_product() {
         },
         ..sale_request(7, 1, 1)
     };
-    let (mut shard, plain) = (Shard::empty(), rule("r1", MONDAY_MS, 10, 10));
-    shard.apply(adopt(quorate_proto::ring::RingRange::FULL));
-    shard.put(with(std::slice::from_ref(&plain), 1));
+    let mut shard = Shard::owning(RingRange::FULL);
+    let plain = rule("r1", MONDAY_MS, 10, 10);
+    shard.apply(put(std::slice::from_ref(&plain), 1));
     assert_eq!(shard.decide(record_sale(1, child(10))).denied, None);
-    shard.put(with(
-        &[
-            plain,
-            yearly("r2", NINE_MS + DAY_MS, 10, &["adult", "child"]),
-        ],
-        2,
-    ));
+    let by_product = yearly("r2", NINE_MS + DAY_MS, 10, &["adult", "child"]);
+    shard.apply(put(&[plain, by_product], 2));
     shard.pass_days(100);
     assert_eq!(shard.facts().totals.grants_retired, 1);
     assert_eq!(
@@ -130,10 +111,7 @@ fn a_late_slip_is_measured_against_sales_whose_requests_are_forgotten() {
 #[test]
 fn a_slip_that_is_confirmed_long_after_a_new_pepper_counts() {
     let mut shard = Shard::with_rules(&[yearly("r1", MONDAY_MS, 2000, &["mask"])]);
-    assert_eq!(
-        shard.record_slip(slip(1, 7, 2000, NINE_MS)).result,
-        SlipResult::AwaitsConfirmation
-    );
+    shard.assert_slip(slip(1, 7, 2000, NINE_MS), SlipResult::AwaitsConfirmation);
     shard.replace_pepper();
     shard.pass_days(40);
     let by_site = shard.apply(CommandBody::ReviewListedSlip(slip_review(1, 7, true)));
@@ -165,17 +143,14 @@ fn a_slip_that_is_confirmed_long_after_a_new_pepper_counts() {
 fn the_slip_of_a_pump_awaits_confirmation_also_after_its_grant_is_erased() {
     let mut shard = Shard::extended();
     shard.decide(rice(7, 10_000).or_less().sale(1));
-    assert_eq!(
-        shard.uploaded(rice(7, 1_300_000).slip(1, NINE_MS)).result,
-        SlipResult::AwaitsConfirmation
+    shard.assert_result(
+        rice(7, 1_300_000).slip(1, NINE_MS),
+        SlipResult::AwaitsConfirmation,
     );
     shard.pass_days(100);
-    let awaited = Page::<RecordSlip>::try_from(shard.answer(&Query::AwaitedSlips(first_page(9))));
-    assert_eq!(awaited.unwrap().rows.len(), 1);
-    assert_eq!(
-        shard.uploaded(review(1, 7, true)).result,
-        SlipResult::OverQuotaRecorded
-    );
+    let awaited = shard.page::<RecordSlip>(&Query::AwaitedSlips(first_page(9)));
+    assert_eq!(awaited.len(), 1);
+    shard.assert_result(review(1, 7, true), SlipResult::OverQuotaRecorded);
     assert_eq!(
         (shard.handed_over(), shard.rice_left()),
         (vec![1_300_000], 0)

@@ -1,19 +1,11 @@
 //! A row with a next permit or an own site: sales, slips and erasure.
 
 use jiff::civil::date;
-use quorate_core::{limits, version::Logged as _};
-use quorate_proto::{
-    command::{Batch, CommandBody},
-    ids::ClusterVersion,
-    register::{
-        Entitlement, NextPermit, SetRegisterRow,
-        statement::{CorrectRow, SchemeTag, Statement},
-    },
-};
+use quorate_proto::register::{Entitlement, NextPermit};
 
 use crate::{
     common::*,
-    extended::{entitlement, rice},
+    extended::{entitlement, rice, set_row},
 };
 
 /// A large household of two until Thursday 12 March, and of four from Saturday to the end of June.
@@ -29,12 +21,7 @@ fn growing() -> Entitlement {
 
 fn shard_with(entitlement: &Entitlement) -> Shard {
     let mut shard = Shard::extended();
-    shard.apply(CommandBody::SetRegisterRow(SetRegisterRow {
-        citizen: citizen(1),
-        program: mask(),
-        entitlement: *entitlement,
-        dated_ms: Some(MONDAY_MS),
-    }));
+    shard.apply(set_row(1, *entitlement, Some(MONDAY_MS)));
     shard
 }
 
@@ -70,31 +57,5 @@ fn a_row_is_erased_only_after_its_next_permit_and_its_site() {
         assert!(!shard.has_only_date_of(1), "{row:?}");
         shard.pass_days(10);
         assert!(shard.has_only_date_of(1), "{row:?}");
-    }
-}
-
-/// A node of the release before could not decode them.
-#[test]
-fn a_next_permit_and_a_site_need_the_eighth_version() {
-    let with_site = Entitlement {
-        site: Some(site_code(1)),
-        ..Entitlement::default()
-    };
-    for (values, since) in [
-        (growing(), ClusterVersion::EIGHTH),
-        (with_site, ClusterVersion::EIGHTH),
-        (Entitlement::default(), ClusterVersion::SEVENTH),
-    ] {
-        let correction = CommandBody::CorrectRow(CorrectRow {
-            citizen: citizen(1),
-            program: mask(),
-            statement: Statement::of(values).about(SchemeTag::of("BOOK"), since),
-            decided_ms: NINE_MS,
-        });
-        let batch = Batch {
-            time_ms: 0,
-            commands: vec![command(correction)],
-        };
-        assert_eq!(batch.since(), since);
     }
 }

@@ -1,22 +1,16 @@
 //! Rules that tie holders to the site in their row of the register.
 
-use quorate_core::version::Logged as _;
 use quorate_proto::{
-    balance::{BalanceAnswer, HolderQuery},
-    command::{Batch, CommandBody},
     encoding::encode,
-    id_scheme::IdScheme,
-    ids::{ClusterVersion, SiteType},
-    outcome::SlipResult,
-    program::{Exception, OwnSite, Program, Rule},
-    query::Query,
-    register::{Entitlement, NextPermit, SetRegisterRow},
-    sale::{DenialDetail, DenialReason, Verdict},
+    ids::SiteType,
+    program::{Exception, OwnSite},
+    register::{Entitlement, NextPermit},
+    sale::{DenialDetail, Verdict},
 };
 
 use crate::{
     common::*,
-    extended::{self, Order, entitlement, rice},
+    extended::{self, Order, entitlement, rice, set_row},
 };
 
 const ELSEWHERE: (Option<DenialReason>, Option<DenialDetail>) = (
@@ -35,16 +29,15 @@ fn program_with(own_site: OwnSite) -> Program {
     Program::new(draft).unwrap()
 }
 
+fn tied(class: &str, site: u64) -> Entitlement {
+    Entitlement {
+        site: Some(site_code(site)),
+        ..entitlement(class, 2, None)
+    }
+}
+
 fn assign(who: u64, class: &str, site: u64) -> CommandBody {
-    CommandBody::SetRegisterRow(SetRegisterRow {
-        citizen: citizen(who),
-        program: mask(),
-        entitlement: Entitlement {
-            site: Some(site_code(site)),
-            ..entitlement(class, 2, None)
-        },
-        dated_ms: None,
-    })
+    set_row(who, tied(class, site), None)
 }
 
 /// Orders are made at site 1. Holder 1 belongs to it, holders 2 and 3 belong to site 2, and holder 7 has no site.
@@ -70,9 +63,8 @@ pub(crate) fn encoded() -> [(&'static str, Vec<u8>); 2] {
     let mut next = NextPermit::new(jiff::civil::date(2020, 3, 14), large, 4);
     (next.until, next.site) = (Some(jiff::civil::date(2020, 12, 31)), Some(site_code(1)));
     let row = Entitlement {
-        site: Some(site_code(2)),
         next: Some(next),
-        ..entitlement("small", 2, None)
+        ..tied("small", 2)
     };
     [
         ("program-with-own-site", encode(&program)),
@@ -154,11 +146,9 @@ fn a_denial_names_the_first_day_of_a_permit_at_this_site() {
         .date();
     let mut next = NextPermit::new(first_day, "large".parse().unwrap(), 2);
     next.site = Some(site_code(1));
-    let mut command = assign(2, "large", 2);
-    if let CommandBody::SetRegisterRow(set) = &mut command {
-        set.entitlement.next = Some(next);
-    }
-    shard.apply(command);
+    let mut row = tied("large", 2);
+    row.next = Some(next);
+    shard.apply(set_row(2, row, None));
     let denied = shard.decide(rice(2, 1000).sale(1));
     assert_eq!(
         (denial(&denied), denied.next_eligible_ms),
@@ -205,28 +195,19 @@ fn a_slip_is_judged_by_the_site_that_the_holder_had_then() {
 fn a_balance_names_the_site_at_which_the_holder_must_buy() {
     let own = OwnSite::new(vec!["large".parse().unwrap()], Vec::new(), Vec::new());
     let mut shard = shard_with(program_with(own));
-    let balance = |shard: &Shard, who, card| {
-        let query = HolderQuery::new(citizen(who), mask(), CLAIMS, IdScheme::KrRrn, card);
-        BalanceAnswer::try_from(shard.answer(&Query::Balance(query))).unwrap()
-    };
-    let tied = balance(&shard, 2, Some(0));
+    let tied = shard.balance(2, Some(0));
     assert_eq!(
         (tied.own_site, tied.best().unwrap().denied),
         (Some(site_code(2)), None)
     );
-    assert_eq!(balance(&shard, 3, None).own_site, None);
+    assert_eq!(shard.balance(3, None).own_site, None);
     shard.apply(extended::block(2, 1));
-    assert_eq!(balance(&shard, 2, Some(0)).own_site, None, "a blocked card");
+    assert_eq!(shard.balance(2, Some(0)).own_site, None, "a blocked card");
 }
 
 #[test]
-fn the_clause_needs_the_eighth_cluster_version_and_ends_with_its_program() {
+fn the_clause_ends_with_its_program() {
     let own = OwnSite::new(vec!["large".parse().unwrap()], Vec::new(), Vec::new());
     let program = program_with(own);
     assert!(!program.removed(NINE_MS).requires_own_sites());
-    let batch = Batch {
-        time_ms: NINE_MS,
-        commands: vec![command(CommandBody::PutProgram(program))],
-    };
-    assert_eq!(batch.since(), ClusterVersion::EIGHTH);
 }

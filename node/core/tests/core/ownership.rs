@@ -1,34 +1,15 @@
 //! The range of a shard, its sites and devices, and how damaged rows are found.
 
-use crate::common::{
-    EPOCH, SHARD, Shard, adopt, citizen, command, device_id, error_kind, mask, profile, program,
-    recorded, request, rule, sale, site_code, site_key, void,
-};
-use quorate_core::{
-    CoreError, Overlay, checkpoint, codec, keys,
-    ledger::{self, CitizenRecord},
-};
+use quorate_core::{CoreError, Overlay, checkpoint};
 use quorate_proto::{
-    command::{Batch, CommandBody, PutDevice},
-    ids::{ClusterVersion, DeviceId, Epoch, RingPosition, ShardId},
-    outcome::{CommandErrorKind, Outcome, PutDeviceOutcome, PutSitesOutcome},
-    query::{Answer, DeviceAnswer, Query},
+    ids::{DeviceId, RingPosition},
+    outcome::{PutDeviceOutcome, PutSitesOutcome},
+    query::DeviceAnswer,
     ring::even_split,
     sale::{VoidAttempt, VoidBy},
 };
 
-fn put_device(at_site: u64, device_id: DeviceId, key: u8) -> CommandBody {
-    CommandBody::PutDevice(PutDevice {
-        site_code: site_code(at_site),
-        device_id,
-        public_key: [key; 32],
-        replace: None,
-    })
-}
-
-fn put_program() -> CommandBody {
-    CommandBody::PutProgram(program(&[rule("r1", 0, 2, 2)], 1))
-}
+use crate::common::*;
 
 fn wrong_shard(outcome: &Outcome) -> bool {
     matches!(outcome, Outcome::Error(error) if error.kind == CommandErrorKind::WrongShard)
@@ -38,9 +19,9 @@ fn wrong_shard(outcome: &Outcome) -> bool {
 fn a_shard_without_a_range_owns_nothing() {
     let mut shard = Shard::empty();
     let bodies = vec![
-        put_program(),
+        put_rules(&[rule("r1", 0, 2, 2)], 1),
         sale(1, 7, 1, 1),
-        CommandBody::PutSites(vec![profile(1, "one")]),
+        put_site(1, "one"),
         CommandBody::Checkpoint { id: 1 },
     ];
     let outcomes = shard.batch(bodies);
@@ -69,27 +50,22 @@ fn a_range_is_adopted_once() {
 #[test]
 fn keys_outside_the_range_are_refused() {
     for half in even_split(2) {
-        let mut shard = Shard::empty();
-        shard.apply(adopt(half));
-        shard.apply(put_program());
+        let mut shard = Shard::owning(half);
+        shard.apply(put_rules(&[rule("r1", 0, 2, 2)], 1));
         for who in 0..20 {
             let outside = !half.contains(citizen(who).position());
             for body in [sale(who, who, 1, 1), void(100 + who, who, who, 1)] {
                 assert_eq!(wrong_shard(&shard.apply(body)), outside);
             }
-            let sales = Query::Sales {
-                citizen: citizen(who),
-                program: mask(),
-                after: Vec::new(),
-            };
+            let sales = sales_query(citizen(who), Vec::new());
             let refused = matches!(shard.answer(&sales), Answer::Error(_));
             assert_eq!(refused, outside);
         }
         for number in 0..20 {
             let outside = !half.contains(site_key(number).position());
-            let put = shard.apply(CommandBody::PutSites(vec![profile(number, "")]));
+            let put = shard.apply(put_site(number, ""));
             assert_eq!(wrong_shard(&put), outside);
-            let put = shard.apply(put_device(number, device_id(), 1));
+            let put = shard.apply(put_device(number, device_id(), 1, None));
             assert_eq!(wrong_shard(&put), outside);
         }
         let mixed = (0..20).map(|number| profile(number, "new")).collect();
@@ -113,10 +89,10 @@ fn a_site_keeps_its_devices_when_its_profile_is_replaced() {
     let put = shard.apply(CommandBody::PutSites(first));
     assert_eq!(put, counts(2, 1, 0));
     let enrolled = shard.batch(vec![
-        put_device(1, device_id(), 5),
-        put_device(1, device_id(), 5),
-        put_device(1, device_id(), 6),
-        put_device(3, device_id(), 5),
+        put_device(1, device_id(), 5, None),
+        put_device(1, device_id(), 5, None),
+        put_device(1, device_id(), 6, None),
+        put_device(3, device_id(), 5, None),
     ]);
     let expected = [
         PutDeviceOutcome::Enrolled,
@@ -130,16 +106,9 @@ fn a_site_keeps_its_devices_when_its_profile_is_replaced() {
     assert_eq!(put, counts(0, 1, 1));
 
     let device = |number, device_id| {
-        let query = Query::Device {
-            site_code: site_code(number),
-            device_id,
-        };
-        match shard.answer(&query) {
-            Answer::Device(DeviceAnswer {
-                site, public_key, ..
-            }) => (site.map(|site| site.name), public_key.map(Into::into)),
-            other => panic!("not a device: {other:?}"),
-        }
+        let answer: DeviceAnswer = shard.ask(&device_query(number, device_id));
+        let name = answer.site.map(|site| site.name);
+        (name, answer.public_key.map(Into::into))
     };
     let other = DeviceId::parse("other").unwrap();
     let name = || Some("eins".to_owned());
@@ -151,7 +120,7 @@ fn a_site_keeps_its_devices_when_its_profile_is_replaced() {
 #[test]
 fn a_flipped_bit_in_any_row_is_found() {
     let mut shard = Shard::new(2, 2);
-    shard.apply(CommandBody::PutSites(vec![profile(1, "one")]));
+    shard.apply(put_site(1, "one"));
     shard.sell(1, 7, 2);
     shard.sell(2, 7, 2);
     for (key, value) in shard.rows.clone() {
@@ -171,12 +140,9 @@ fn a_flipped_bit_in_any_row_is_found() {
 fn a_damaged_record_stops_the_batch_without_revealing_the_citizen() {
     let mut shard = Shard::new(2, 2);
     shard.sell(1, 7, 2);
-    let key = keys::citizen(&citizen(7), &mask());
+    let key = record_key(7);
     shard.rows.get_mut(&key).unwrap().truncate(20);
-    let batch = Batch {
-        time_ms: shard.now_ms,
-        commands: vec![command(sale(2, 7, 1, 1))],
-    };
+    let batch = batch_of(shard.now_ms, sale(2, 7, 1, 1));
     let mut overlay = Overlay::new(&shard.rows);
     let applied = ledger::apply_batch(&mut overlay, SHARD, ClusterVersion::FIRST, &batch);
     let error = applied.unwrap_err();
@@ -191,7 +157,7 @@ fn a_damaged_record_stops_the_batch_without_revealing_the_citizen() {
 fn equal_states_have_equal_digests_and_others_do_not() {
     let build = |quantity| {
         let mut shard = Shard::new(2, 2);
-        shard.apply(CommandBody::PutSites(vec![profile(1, "one")]));
+        shard.apply(put_site(1, "one"));
         shard.sell(1, 7, quantity);
         shard
     };
@@ -215,8 +181,7 @@ fn equal_states_have_equal_digests_and_others_do_not() {
 
     // Rows of other positions and of other groups are not part of it either.
     let halves = even_split(2);
-    let mut left = Shard::empty();
-    left.apply(adopt(halves[0]));
+    let mut left = Shard::owning(halves[0]);
     let digest = left.summary().digest;
     left.rows
         .insert(keys::data_range(halves[1]).0, b"foreign".to_vec());
@@ -230,8 +195,8 @@ fn equal_states_have_equal_digests_and_others_do_not() {
 fn a_record_over_its_limit_is_counted() {
     let mut shard = Shard::new(2, 2);
     shard.sell(1, 7, 2);
-    let key = keys::citizen(&citizen(7), &mask());
-    let mut record: CitizenRecord = codec::decode(&shard.rows[&key]).unwrap();
+    let key = record_key(7);
+    let mut record = shard.record(7);
     let mut second = record.sales[0].clone();
     second.request_id = request(99);
     record.sales.push(second);
@@ -273,8 +238,5 @@ fn only_one_of_a_thousand_requests_gets_the_last_unit() {
             .all(|repeat| repeat.repeated && repeat.verdict == first.verdict)
     );
     assert_eq!(repeats.count(), 49);
-    assert_eq!(
-        error_kind(&shard.apply(sale(5000, 8, 2, 1))),
-        CommandErrorKind::RequestIdConflict
-    );
+    shard.assert_error(sale(5000, 8, 2, 1), CommandErrorKind::RequestIdConflict);
 }

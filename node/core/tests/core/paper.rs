@@ -5,20 +5,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::common::{
-    DAY_MS, MONDAY_MS, NINE_MS, Shard, also_by, correct, is_latest, recorded, request, run_random,
-    sale, site, slip, void, voided,
-};
 use proptest::{
     collection::vec,
     prelude::{Just, Strategy, any, prop_oneof},
 };
-use quorate_proto::{
-    ids::ClusterVersion,
-    outcome::SlipResult,
-    sale::{DenialReason, SlipRejection, VoidRefusal},
-    stock::OutboxKind,
-};
+
+use crate::common::*;
 
 const LIMIT: u32 = 4;
 const SALE_MAX: u32 = 3;
@@ -126,10 +118,6 @@ struct Model {
     next_id: u64,
 }
 
-fn week(at_ms: i64) -> i64 {
-    (at_ms - MONDAY_MS).div_euclid(7 * DAY_MS)
-}
-
 impl Model {
     /// The sales that are remembered of one citizen: the oldest unexpired one, and all after it.
     fn remembered(&self, who: u64, now_ms: i64) -> impl Iterator<Item = &Sold> {
@@ -145,7 +133,7 @@ impl Model {
         // Earlier versions count only the sales whose requests they remember.
         let counted = self.remembered(who, if is_latest() { 0 } else { now_ms });
         let live = counted.filter(|sold| !sold.voided);
-        live.filter(|sold| week(sold.paper.sold_at_ms) == week(at_ms))
+        live.filter(|sold| week_of(sold.paper.sold_at_ms) == week_of(at_ms))
             .map(|sold| sold.paper.quantity)
             .sum()
     }
@@ -273,9 +261,7 @@ fn undo(model: &mut Model, shard: &mut Shard, index: usize, at_site: u64, by_adm
     let outcome = voided(shard.apply(body));
     let at_ms = outcome.decided_at_ms;
     assert!((now_ms..now_ms + 100).contains(&at_ms));
-    let today = |day_ms: i64| {
-        (day_ms - MONDAY_MS).div_euclid(DAY_MS) == (at_ms - MONDAY_MS).div_euclid(DAY_MS)
-    };
+    let today = |other_ms| day_of(other_ms) == day_of(at_ms);
     let in_time = today(sold.paper.sold_at_ms) || (!sold.online && today(sold.recorded_ms));
     let refused = if model.known(sold.id, who, now_ms).is_none() {
         Some(VoidRefusal::SaleNotFound)

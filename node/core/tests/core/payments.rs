@@ -1,25 +1,15 @@
 //! What cluster version 7 adds to the books, so that a shop is paid for what it handed over. `tests/faults/years` has the accountant.
 
-use quorate_core::{keys, limits};
 use quorate_proto::{
     books::{BookedPeriod, UnsettledSale},
-    command::CommandBody,
-    ids::{ClusterVersion, Epoch},
-    program::{Program, ProgramDraft},
-    query::{Page, Query, TimeRange},
-    repair::Reopen,
-    ring::RingRange,
-    site::SiteProfile,
-    stock::{AcceptStock, ListedSale, StockOffset},
+    stock::{AcceptStock, StockOffset},
 };
 
 use crate::{
     books::{day, query, receive},
-    clock::set_back,
     common::*,
     desk,
     extended::{self, register, rice, settle},
-    restore::Cluster,
     story::Story,
 };
 
@@ -33,12 +23,11 @@ fn accept(sold: i64, voided: i64) -> CommandBody {
 
 /// A second program with the same products.
 fn boats(time_zone: &str) -> CommandBody {
-    let draft = ProgramDraft {
+    put_program(ProgramDraft {
         id: "boats".parse().unwrap(),
         time_zone: time_zone.to_owned(),
         ..extended::program().to_draft()
-    };
-    CommandBody::PutProgram(Program::new(draft).unwrap())
+    })
 }
 
 fn slip_of_boats(id: u64, grams: u32, at_ms: i64) -> CommandBody {
@@ -63,10 +52,9 @@ impl Shard {
     }
 
     fn open_quantities(&self, site: u64) -> Vec<u32> {
-        let page = Page::<UnsettledSale>::try_from(self.answer(&unsettled_at(site))).unwrap();
-        page.rows
-            .iter()
-            .map(|it| it.authorisation.quantity)
+        let open = self.page::<UnsettledSale>(&unsettled_at(site));
+        open.iter()
+            .map(|sale| sale.authorisation.quantity)
             .collect()
     }
 
@@ -78,11 +66,8 @@ impl Shard {
 
     fn repair_in_place(&mut self) {
         let outbox_rows = Some(self.facts().outbox_rows);
-        self.apply(CommandBody::Reopen(Reopen {
-            range: RingRange::FULL,
-            epoch: Epoch(limits::REPAIR_STEP),
-            outbox_rows,
-        }));
+        let epoch = Epoch(limits::REPAIR_STEP);
+        self.apply(reopen(RingRange::FULL, epoch, outbox_rows));
     }
 }
 
@@ -95,7 +80,7 @@ impl Story {
         shard.batch(vec![register(1, "small", 1), rice(1, 100).sale(1)]);
         shard.now_ms = NINE_MS;
         let commands = vec![
-            set_back("a wrong time server"),
+            set_back("operator", "a wrong time server"),
             boats("America/Havana"),
             rice(1, 900).or_less().sale(2),
             slip_of_boats(3, 50, NINE_MS),
@@ -107,13 +92,7 @@ impl Story {
         let mut statements = query(0, 0, true);
         statements.scope.program = Some(mask());
         let queries = vec![Query::Statements(statements), unsettled_at(1), desk::days()];
-        Self {
-            commands,
-            outcomes,
-            answers: queries.iter().map(|query| shard.answer(query)).collect(),
-            queries,
-            shard,
-        }
+        Self::asking(queries, shard, commands, outcomes)
     }
 }
 
@@ -174,16 +153,7 @@ fn the_slips_of_five_holders_with_one_request_id_are_five_irregular_sales() {
             .collect(),
     );
     shard.book(vec![correct(2, 12, 1)]);
-    let query = Query::Irregular {
-        sold: TimeRange {
-            from_ms: 0,
-            to_ms: i64::MAX,
-        },
-        page: first_page(10),
-    };
-    let listed = Page::<(Option<SiteProfile>, ListedSale)>::try_from(shard.answer(&query))
-        .unwrap()
-        .rows;
+    let listed = shard.irregular(10);
     let undone = listed
         .iter()
         .filter(|(_, it)| it.sale.voided_at_ms.is_some())
@@ -333,8 +303,7 @@ fn a_restore_books_the_settlements_and_flags_that_were_on_their_way() {
         rice(7, 400).or_less().sale(4),
         rice(8, 5).slip(5, NINE_MS),
     ]);
-    let mut cluster = Cluster::restored(&[(1, shard.rows.clone())].into(), 1);
-    shard.rows = cluster.shards.remove(&SHARD).unwrap();
+    let shard = shard.restored();
     let today = shard.on_day(0);
     let parts = today.moved.parts;
     assert_eq!(
@@ -358,7 +327,7 @@ fn a_corrected_clock_takes_no_later_ration_and_gives_no_second_one() {
     let slip = rice(1, 1_000).slip(3, wrong_ms - 1_000);
     shard.book(vec![rice(1, 9_000).or_less().sale(2), slip.clone()]);
     shard.now_ms = NINE_MS + 60_000;
-    shard.apply(set_back("a wrong time server"));
+    shard.apply(set_back("operator", "a wrong time server"));
     assert!(shard.decide(rice(1, 1).sale(4)).denied.is_some());
     assert_eq!(shard.summary().contradictions(), [""; 0]);
     shard.book(vec![slip, settle(5, 1, 2, &[("rice", 2_000)])]);

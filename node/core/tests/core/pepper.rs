@@ -1,30 +1,19 @@
 //! The pepper is replaced: records are frozen, copied and deleted, and no answer or sum shows it.
 
-use std::collections::BTreeMap;
-
 use proptest::collection::vec;
-use quorate_core::{
-    keys::{self, StateKind},
-    limits,
-};
 use quorate_proto::{
-    command::{CommandBody, CopyRecord, UnlistSlip},
-    ids::{CitizenKey, ClusterVersion, PepperEpoch},
+    command::{CopyRecord, UnlistSlip},
+    ids::{CitizenKey, PepperEpoch},
     outcome::{
         CommandErrorKind::{NotCopied, WrongPepper},
-        CopyOutcome, Outcome,
+        CopyOutcome,
     },
     pepper::Peppers,
-    query::{Answer, Page, Query, TimeRange},
-    sale::Sale,
+    sale::{Confirmation, Sale},
 };
 
 use crate::{
-    common::{
-        DAY_MS, MONDAY_MS, NINE_MS, SHARD, Shard, also_by, citizen, correct, error_kind,
-        first_page, is_latest, mask, peppers, request, review, rule, run_random, sale,
-        sale_request, slip, use_version, void,
-    },
+    common::*,
     restore::{Cluster, rows_of},
 };
 
@@ -104,7 +93,7 @@ impl Shard {
         while let Some(after) = next {
             let page = self.page_to_copy(who, after);
             self.apply(page.clone());
-            let outcome = CopyOutcome::try_from(self.apply(page)).unwrap();
+            let outcome = self.outcome::<CopyOutcome>(page);
             next = Some(outcome.next).filter(|next| !next.is_empty());
         }
         key(who, self.epoch())
@@ -116,40 +105,38 @@ impl Shard {
     }
 
     fn history(&mut self, who: u64) -> Vec<Sale> {
-        let (citizen, program) = (self.copy_record(who), mask());
-        let Page::<Sale> {
-            rows: mut sales, ..
-        } = self
-            .answer(&Query::Sales {
-                citizen,
-                program,
-                after: Vec::new(),
-            })
-            .try_into()
-            .unwrap();
+        let citizen = self.copy_record(who);
+        let mut sales = self.page::<Sale>(&sales_query(citizen, Vec::new()));
         sales.iter_mut().for_each(|sale| sale.copied = None);
         sales
     }
 
-    fn restored(&self) -> Self {
-        let mut cluster = Cluster::restored(&BTreeMap::from([(1, self.rows.clone())]), 1);
-        cluster.check();
-        Self {
-            rows: cluster.shards.remove(&SHARD).unwrap(),
-            now_ms: self.now_ms,
-        }
+    fn restored_and_checked(&self) -> Self {
+        let restored = self.restored();
+        let shards = [(SHARD, restored.rows.clone())].into();
+        Cluster { shards }.check();
+        restored
     }
 }
 
 /// Compares a shard with one that has got the same commands under one pepper, also after a restore.
 fn assert_same(shard: &mut Shard, plain: &mut Shard) {
-    let (mut restored, kinds) = (shard.restored(), [StateKind::SiteSale]);
+    let (mut restored, kinds) = (shard.restored_and_checked(), [StateKind::SiteSale]);
     let lists = |shard: &Shard| rows_of([&shard.rows].into_iter(), &kinds);
-    assert_eq!(lists(&restored), lists(&plain.restored()));
+    assert_eq!(lists(&restored), lists(&plain.restored_and_checked()));
+    for who in 0..PEOPLE {
+        let expected = plain.history(who);
+        assert_eq!(shard.history(who), expected);
+        // A restored shard has the latest version. It lists an old slip that awaits confirmation, which the first version hid.
+        let mut listed = restored.history(who);
+        listed.retain(|sale| {
+            is_latest()
+                || expected.contains(sale)
+                || sale.confirmation != Some(Confirmation::Awaited)
+        });
+        assert_eq!(listed, expected);
+    }
     for shard in [shard, &mut restored] {
-        for who in 0..PEOPLE {
-            assert_eq!(shard.history(who), plain.history(who));
-        }
         assert_eq!(shard.summary().contradictions(), [""; 0]);
         assert_eq!(shard.audit().sold, plain.audit().sold);
     }
@@ -205,10 +192,7 @@ fn only_one_record_of_a_person_can_change() {
         let mut check = sale_request(1, 1, 1);
         check.citizen = key(1, epoch);
         for command in commands.clone() {
-            assert_eq!(
-                error_kind(&shard.apply(with_key(command, check.citizen))),
-                kind
-            );
+            shard.assert_error(with_key(command, check.citizen), kind);
         }
         let answer = shard.answer(&Query::Check(check));
         assert!(matches!(answer, Answer::Error(error) if error.kind == kind));
@@ -240,8 +224,7 @@ fn partly_copied() -> (Shard, Shard) {
 fn a_large_record_is_used_only_when_all_its_pages_are_copied() {
     let (mut plain, mut shard) = partly_copied();
     let next = sale(MANY + 1, 1, 1, 1);
-    let early = shard.apply(with_key(next.clone(), key(1, 2)));
-    assert_eq!(error_kind(&early), NotCopied);
+    shard.assert_error(with_key(next.clone(), key(1, 2)), NotCopied);
     assert_same(&mut shard.clone(), &mut plain);
     for command in [
         next,
@@ -261,16 +244,13 @@ fn a_sweep_discards_a_half_copy_and_the_next_copy_is_whole() {
     let next = CopyOutcome::try_from(shard.apply(shard.page_to_copy(1, Vec::new())));
     let second_page = shard.page_to_copy(1, next.unwrap().next);
     let record = keys::citizen(&key(1, 2), &mask());
-    let older_sales = |shard: &Shard| {
-        let kinds = shard.rows.keys().map(|key| StateKind::of(key));
-        kinds.filter(|it| *it == Some(StateKind::OlderSale)).count()
-    };
+    let older_sales = |shard: &Shard| shard.count(&[StateKind::OlderSale]);
     assert!(shard.rows.contains_key(&record) && older_sales(&shard) > older_sales(&plain));
     shard.pass_days(0);
     plain.pass_days(0);
     assert!(!shard.rows.contains_key(&record));
     assert_eq!(older_sales(&shard), older_sales(&plain));
-    assert_eq!(error_kind(&shard.apply(second_page)), NotCopied);
+    shard.assert_error(second_page, NotCopied);
     assert_same(&mut shard, &mut plain);
 }
 
@@ -307,33 +287,13 @@ fn a_copy_waits_for_the_rules_that_it_names() {
     old.replace_pepper();
     let mut new = Shard::new(4, 2);
     new.replace_pepper();
-    assert_eq!(
-        error_kind(&new.apply(old.page_to_copy(1, Vec::new()))),
-        NotCopied
-    );
+    new.assert_error(old.page_to_copy(1, Vec::new()), NotCopied);
     assert_eq!(new.summary().records.citizens, 0);
 }
 
 #[test]
 fn a_large_slip_is_reported_once_until_its_copy_is_reviewed() {
-    let reported = |shard: &Shard| {
-        let sold = TimeRange {
-            from_ms: 0,
-            to_ms: i64::MAX,
-        };
-        let (mut page, mut slips) = (first_page(10), 0);
-        while let Answer::OverQuota(found) = shard.answer(&Query::OverQuota {
-            sold,
-            page: page.clone(),
-        }) {
-            slips += found.rows.len();
-            if found.next.is_empty() {
-                break;
-            }
-            page.after = found.next;
-        }
-        slips
-    };
+    let reported = |shard: &Shard| shard.over_quota(ALL_TIME, 10).len();
     let mut shard = Shard::new(4, 2);
     shard.record_slip(slip(1, 1, 3, NINE_MS));
     shard.replace_pepper();

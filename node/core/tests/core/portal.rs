@@ -1,27 +1,20 @@
 //! The calls of portals, and their counts.
 
-use quorate_core::{
-    distrust::{Distrust, Reapplied},
-    keys::StateKind,
-    version::Logged as _,
-};
+use quorate_core::distrust::{Distrust, Reapplied};
 use quorate_proto::{
     backup::ClusterSettings,
     cluster::{ClusterView, SettingChange, SystemCommand},
-    command::{Batch, CommandBody},
     desk::{DeskAction, DeskDay},
     encoding::encode,
-    ids::ClusterVersion,
-    outcome::Outcome,
     portal::{Portal, PortalCall, PortalJob, PortalOutcome, PortalResult},
-    query::{Page, PageRequest, Query},
-    register::{SetRegisterRow, statement::SchemeTag},
+    query::PageRequest,
+    register::update::SchemeTag,
 };
 
 use crate::{
     books::day,
     common::*,
-    extended::{self, entitlement},
+    extended::{self, entitlement, set_row},
     restore::Cluster,
     samples,
 };
@@ -125,33 +118,15 @@ pub(crate) fn encoded() -> Vec<(&'static str, Vec<u8>)> {
 impl Shard {
     /// The result, and the serial of the valid card.
     fn serves(&mut self, command: CommandBody) -> (PortalResult, u32) {
-        let outcome = PortalOutcome::try_from(self.apply(command)).unwrap();
+        let outcome = self.outcome::<PortalOutcome>(command);
         (outcome.result, outcome.card_serial)
     }
 
     /// Read one row at a time.
     fn registrations(&self) -> u64 {
-        let (mut page, mut sum) = (first_page(1), 0);
-        loop {
-            let found = Page::<DeskDay>::try_from(self.answer(&days(page.clone()))).unwrap();
-            let counts = found.rows.iter().map(|it| it.counts[&DeskAction::NewRow]);
-            sum += counts.sum::<u64>();
-            if found.next.is_empty() {
-                return sum;
-            }
-            page.after = found.next;
-        }
+        let rows = self.all_pages::<DeskDay>(1, days);
+        rows.iter().map(|row| row.counts[&DeskAction::NewRow]).sum()
     }
-}
-
-#[test]
-fn a_call_needs_the_eighth_version() {
-    let batch = Batch {
-        time_ms: 0,
-        commands: vec![command(register(1, None))],
-    };
-    assert_eq!(batch.since(), ClusterVersion::EIGHTH);
-    assert_eq!(system_command().since(), ClusterVersion::EIGHTH);
 }
 
 #[test]
@@ -180,12 +155,8 @@ fn a_permit_that_has_run_out_is_not_renewed_even_after_its_erasure() {
         PortalResult::Done
     );
     assert_eq!(shard.serves(register(1, None)).0, PortalResult::OtherValues);
-    shard.apply(CommandBody::SetRegisterRow(SetRegisterRow {
-        citizen: citizen(2),
-        program: mask(),
-        entitlement: entitlement("small", 1, Some(&tomorrow)),
-        dated_ms: Some(MONDAY_MS),
-    }));
+    let permit = entitlement("small", 1, Some(&tomorrow));
+    shard.apply(set_row(2, permit, Some(MONDAY_MS)));
     for days in [2, 500] {
         shard.pass_days(days);
         for who in [1, 2] {

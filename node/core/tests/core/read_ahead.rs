@@ -2,16 +2,9 @@
 
 use std::cell::RefCell;
 
-use quorate_core::{
-    CoreError, Overlay, ReadError, RowRead, StateReader, VisitRow, keys, ledger, version,
-};
-use quorate_proto::{
-    command::{Batch, Command},
-    ids::Epoch,
-    outcome::Outcome,
-};
+use quorate_core::{CoreError, Overlay, ReadError, RowRead, StateReader, VisitRow};
 
-use crate::common::{SHARD, Shard, citizen, command, mask, recorded, sale};
+use crate::common::*;
 
 /// Notes the keys of each read, and cannot read the record of citizen 9.
 struct Disk {
@@ -33,18 +26,13 @@ impl Disk {
         for commands in entries {
             let time_ms = self.shard.now_ms;
             let batch = Batch { time_ms, commands };
-            outcomes.extend(ledger::apply_batch(
-                &mut overlay,
-                SHARD,
-                version::SUPPORTED.last,
-                &batch,
-            )?);
+            outcomes.extend(ledger::apply_batch(&mut overlay, SHARD, version(), &batch)?);
         }
         Ok(outcomes)
     }
 
     fn read(&self, key: &[u8]) -> RowRead {
-        if key == record(9) {
+        if key == record_key(9) {
             return Err(ReadError::new("wrong checksum"));
         }
         StateReader::get(&self.shard.rows, key)
@@ -67,10 +55,6 @@ impl StateReader for Disk {
     }
 }
 
-fn record(who: u64) -> Vec<u8> {
-    keys::citizen(&citizen(who), &mask())
-}
-
 /// One unit for each of these citizens.
 fn sales(first_id: u64, citizens: &[u64]) -> Vec<Command> {
     let sales = (first_id..).zip(citizens);
@@ -83,7 +67,7 @@ fn sales(first_id: u64, citizens: &[u64]) -> Vec<Command> {
 fn a_batch_reads_its_records_at_once() {
     let disk = Disk::new();
     disk.apply(vec![sales(1, &[3, 1, 2, 1])]).unwrap();
-    let mut records = vec![record(1), record(2), record(3)];
+    let mut records = vec![record_key(1), record_key(2), record_key(3)];
     records.sort();
     let mut reads = disk.reads.into_inner();
     reads.retain(|keys| keys.iter().any(|key| records.contains(key)));

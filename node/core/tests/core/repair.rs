@@ -1,26 +1,17 @@
 //! A repaired shard: its epoch, the numbers of its outbox rows, and its rows from the archive.
 
-use quorate_core::ledger::{self, RefillPlan};
-use quorate_proto::{
-    command::{Command, CommandBody, DeliverStock},
-    ids::{ClusterVersion, Epoch, ShardId},
-    limits::REPAIR_STEP,
-    outcome::{CommandErrorKind, Outcome},
-    query::{Answer, Query},
-    repair::Reopen,
-    ring::RingRange,
-};
+use quorate_core::ledger::RefillPlan;
+use quorate_proto::{command::DeliverStock, limits::REPAIR_STEP, repair::Refill};
 
 use crate::common::*;
 
 const EPOCH: Epoch = Epoch(REPAIR_STEP);
 
-fn reopen(range: RingRange, outbox_rows: Option<u64>) -> CommandBody {
-    CommandBody::Reopen(Reopen {
-        range,
-        epoch: EPOCH,
-        outbox_rows,
-    })
+/// The step that carries all rows of an archived shard.
+fn refill_step(plan: &RefillPlan, archived: &Shard) -> Refill {
+    let rows = archived.rows.iter();
+    let rows = rows.filter_map(|(key, value)| plan.row(key, value));
+    plan.step(rows.collect())
 }
 
 /// Delivers the whole outbox as the relay does, and returns the units that the sites have then sold.
@@ -51,7 +42,7 @@ fn a_site_counts_each_sale_once_although_the_source_has_lost_rows() {
         assert_eq!(deliver(&lost, &mut sites), 4);
 
         // The second sale was in the log, but not known to be committed.
-        left.apply(reopen(RingRange::FULL, Some(1)));
+        left.apply(reopen(RingRange::FULL, EPOCH, Some(1)));
         left.apply(CommandBody::RewindOutbox { repairs: 1 });
         left.sell(5, 5, 1);
         assert_eq!(deliver(&left, &mut sites), 5);
@@ -88,30 +79,20 @@ fn a_shard_answers_nothing_until_it_has_all_rows_of_the_archive() {
         range: RingRange::FULL,
         epoch: EPOCH,
     };
-    let rows = archived
-        .rows
-        .iter()
-        .filter_map(|(key, value)| plan.row(key, value));
-    let step = plan.step(rows.collect());
+    let step = refill_step(&plan, &archived);
     let mut shard = Shard::empty();
-    shard.apply(reopen(RingRange::FULL, None));
+    shard.apply(reopen(RingRange::FULL, EPOCH, None));
     let earlier = RefillPlan {
         epoch: Epoch(1),
         ..plan
     }
     .last_step(&archived.facts());
-    assert_eq!(
-        error_kind(&shard.apply(CommandBody::Refill(earlier))),
-        CommandErrorKind::NotRestored
-    );
+    shard.assert_error(CommandBody::Refill(earlier), CommandErrorKind::NotRestored);
     assert_eq!(
         shard.apply(CommandBody::Refill(step.clone())),
         Outcome::Done
     );
-    assert_eq!(
-        error_kind(&shard.apply(sale(2, 2, 1, 1))),
-        CommandErrorKind::WrongShard
-    );
+    shard.assert_error(sale(2, 2, 1, 1), CommandErrorKind::WrongShard);
     assert!(matches!(
         shard.answer(&Query::LogPosition),
         Answer::Error(_)
@@ -143,12 +124,11 @@ fn a_shard_that_the_archive_lacks_gets_its_part_of_the_one_before_the_split() {
         range,
         epoch: EPOCH,
     };
-    let rows = archived
-        .rows
-        .iter()
-        .filter_map(|(key, value)| plan.row(key, value));
-    let steps = [plan.step(rows.collect()), plan.last_step(&archived.facts())];
-    let bodies = [reopen(range, None)]
+    let steps = [
+        refill_step(&plan, &archived),
+        plan.last_step(&archived.facts()),
+    ];
+    let bodies = [reopen(range, EPOCH, None)]
         .into_iter()
         .chain(steps.map(CommandBody::Refill));
     let mut rows = Rows::new();

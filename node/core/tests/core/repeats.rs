@@ -1,15 +1,8 @@
 //! Repeated requests: what is remembered, for how long, and how much of it.
 
-use crate::common::{
-    DAY_MS, MONDAY_MS, NINE_MS, Shard, error_kind, recorded, sale, use_version, void,
-};
-use quorate_core::limits;
-use quorate_proto::{
-    command::CommandBody,
-    ids::ClusterVersion,
-    outcome::{CommandErrorKind, Outcome, RecordOutcome},
-    sale::{DenialReason, Sale, VoidRefusal},
-};
+use quorate_proto::{outcome::RecordOutcome, sale::Sale};
+
+use crate::common::*;
 
 #[test]
 fn a_repeat_gets_the_first_answer_again() {
@@ -113,8 +106,7 @@ fn a_request_id_with_other_content_is_a_conflict_and_writes_nothing() {
         void(3, 7, 1, 2),
     ];
     for body in reused {
-        let outcome = shard.apply(body);
-        assert_eq!(error_kind(&outcome), CommandErrorKind::RequestIdConflict);
+        shard.assert_error(body, CommandErrorKind::RequestIdConflict);
     }
     assert_eq!(shard.rows, before);
 }
@@ -163,7 +155,7 @@ fn a_repeated_answer_still_lists_an_expired_sale() {
     shard.now_ms = MONDAY_MS + limits::RETENTION_MS + DAY_MS;
     shard.sell(3, 7, 1);
     assert_eq!(shard.sales(7).len(), 2);
-    assert_eq!(recorded(shard.apply(sale(2, 7, 1, 1))).verdict, sunday);
+    assert_eq!(shard.decide(sale(2, 7, 1, 1)), sunday);
     // The same when the record may drop Monday's sale, but not Sunday's.
     shard.now_ms = MONDAY_MS + limits::DELETION_MS + DAY_MS;
     shard.sell(4, 7, 1);

@@ -5,27 +5,19 @@ use std::collections::BTreeMap;
 use proptest::{collection::vec, prelude::any};
 use quorate_core::{
     checkpoint::{self, Summarizer},
-    codec,
-    keys::{self, StateKind},
-    ledger::{self, ShardFacts},
-    limits,
+    ledger::ShardMeta,
     restore::Redistribution,
 };
 use quorate_proto::{
     audit::{AuditEntry, OperatorAction},
     backup::{BackupId, Restore, RestoreStep, StoredRow},
-    command::{CommandBody, DeliverStock},
     counts::{ShardTotals, SoldUnits, StockAudit},
-    ids::{ProductId, RingPosition, ShardId, SiteKey},
-    outcome::{CommandErrorKind, Outcome},
-    ring::{RingRange, even_split},
+    ids::{ProductId, RingPosition, SiteKey},
+    ring::even_split,
 };
 
 use crate::{
-    common::{
-        self, NINE_MS, Rows, Shard, adopt, citizen, command, error_kind, mask, profile, program,
-        rule, run_random, sale, site_code, site_key,
-    },
+    common::{self, *},
     stock_model::{Action, CITIZENS, InjectedFault, SHARDS, World, action},
 };
 
@@ -55,7 +47,7 @@ impl Cluster {
         for (shard, range) in &ranges {
             cluster.apply(*shard, adopt(*range));
         }
-        let mut redistribution = Redistribution::new(ranges, common::version());
+        let mut redistribution = Redistribution::new(ranges);
         let mut placed = Vec::new();
         for (key, value) in copies.values().flatten() {
             redistribution.add(key, value, &mut placed).unwrap();
@@ -84,7 +76,11 @@ impl Cluster {
 
     fn apply(&mut self, shard: ShardId, body: CommandBody) {
         let rows = self.shards.get_mut(&shard).unwrap();
+        // A new cluster has the latest version, whichever version has written the copies.
+        let of_copies = common::version();
+        common::use_version(quorate_core::version::SUPPORTED.last);
         let outcome = common::apply(rows, shard, NINE_MS, vec![command(body)]).remove(0);
+        common::use_version(of_copies);
         assert_eq!(outcome, Outcome::Done);
     }
 
@@ -122,7 +118,18 @@ impl Cluster {
     }
 }
 
-fn facts(rows: &Rows, shard: ShardId) -> ShardFacts {
+impl Shard {
+    /// The one shard of a new cluster, filled from a copy of this shard.
+    pub(crate) fn restored(&self) -> Self {
+        let mut cluster = Cluster::restored(&[(1, self.rows.clone())].into(), 1);
+        Self {
+            rows: cluster.shards.remove(&SHARD).unwrap(),
+            now_ms: self.now_ms,
+        }
+    }
+}
+
+fn facts(rows: &Rows, shard: ShardId) -> ShardMeta {
     ledger::facts(rows, shard).unwrap()
 }
 
@@ -176,7 +183,7 @@ fn copies_of_any_moments_add_up_in_any_number_of_shards() {
             assert_eq!(totals(new), totals(old));
             // Everybody has bought what the copy of their shard says, and repeats are recognised.
             for who in 0..CITIZENS {
-                let key = keys::citizen(&citizen(who), &mask());
+                let key = record_key(who);
                 let before = copies.values().find_map(|rows| rows.get(&key));
                 let owner = restored.owner(citizen(who).position());
                 assert_eq!(restored.shards[&owner].get(&key), before);
@@ -211,49 +218,36 @@ fn a_cluster_at_rest_is_restored_exactly() {
 #[test]
 fn a_restored_shard_sells_and_delivers_from_the_first_row_on() {
     let mut shard = Shard::new(4, 2);
-    shard.apply(CommandBody::PutSites(vec![profile(1, "One")]));
+    shard.apply(put_site(1, "One"));
     shard.sell(1, 7, 2);
-    let copies = BTreeMap::from([(1, shard.rows)]);
-    let mut restored = Cluster::restored(&copies, 1);
-    let mut shard = Shard {
-        rows: restored.shards.remove(&common::SHARD).unwrap(),
-        now_ms: NINE_MS,
-    };
+    let mut shard = shard.restored();
     let stock = |shard: &Shard| shard.audit().stock[0].stock.sold;
     assert_eq!((stock(&shard), shard.facts().outbox_rows), (2, 0));
     let first = shard.sell(2, 7, 1);
     assert_eq!((first.denied, first.remaining), (None, 1));
-    let rows = ledger::outbox_rows(&shard.rows, common::SHARD, 0, 10).unwrap();
+    let rows = ledger::outbox_rows(&shard.rows, SHARD, 0, 10).unwrap();
     assert_eq!(rows.len(), 1);
-    shard.apply(CommandBody::DeliverStock(DeliverStock {
-        source: common::SHARD,
-        through: 1,
-        rows,
-        repairs: None,
-    }));
+    shard.apply(deliver_rows(SHARD, 1, rows));
     assert_eq!(stock(&shard), 3);
     assert_eq!(shard.summary().contradictions(), [""; 0]);
 }
 
 #[test]
 fn a_shard_with_data_is_never_restored() {
-    let sites = CommandBody::PutSites(vec![profile(1, "One")]);
-    let rules = CommandBody::PutProgram(program(&[rule("r1", 0, 2, 2)], 1));
+    let sites = put_site(1, "One");
+    let rules = put_rules(&[rule("r1", 0, 2, 2)], 1);
     for data in [sites, rules] {
-        let mut shard = Shard::empty();
-        shard.apply(adopt(RingRange::FULL));
+        let mut shard = Shard::owning(RingRange::FULL);
         shard.apply(data);
         let before = shard.rows.clone();
-        let refused = shard.apply(rows_step(Vec::new()));
-        assert_eq!(error_kind(&refused), CommandErrorKind::NotRestored);
+        shard.assert_error(rows_step(Vec::new()), CommandErrorKind::NotRestored);
         assert_eq!(shard.rows, before);
     }
 }
 
 /// An empty shard that has begun to take a backup.
 fn begun() -> Shard {
-    let mut shard = Shard::empty();
-    shard.apply(adopt(RingRange::FULL));
+    let mut shard = Shard::owning(RingRange::FULL);
     assert_eq!(shard.apply(rows_step(Vec::new())), Outcome::Done);
     shard
 }
@@ -261,16 +255,15 @@ fn begun() -> Shard {
 #[test]
 fn a_shard_takes_one_backup_and_nothing_else_until_it_is_complete() {
     let mut shard = begun();
-    let put = || CommandBody::PutSites(vec![profile(1, "One")]);
+    let put = || put_site(1, "One");
     for other in [put(), sale(1, 7, 1, 1)] {
-        assert_eq!(
-            error_kind(&shard.apply(other)),
-            CommandErrorKind::WrongShard
-        );
+        shard.assert_error(other, CommandErrorKind::WrongShard);
     }
     let other = BackupId::new([2; 16]);
-    let other = shard.apply(restore(other, RestoreStep::Rows(Vec::new())));
-    assert_eq!(error_kind(&other), CommandErrorKind::NotRestored);
+    shard.assert_error(
+        restore(other, RestoreStep::Rows(Vec::new())),
+        CommandErrorKind::NotRestored,
+    );
     let end = RestoreStep::End(ShardTotals::default());
     assert_eq!(shard.apply(restore(BACKUP, end)), Outcome::Done);
     assert!(matches!(shard.apply(put()), Outcome::PutSites(_)));
@@ -286,8 +279,7 @@ fn a_shard_takes_one_backup_and_nothing_else_until_it_is_complete() {
 
 #[test]
 fn rows_that_a_shard_could_not_have_are_refused() {
-    let mut shard = Shard::empty();
-    shard.apply(adopt(even_split(2)[0]));
+    let mut shard = Shard::owning(even_split(2)[0]);
     let site = |number| StoredRow {
         key: keys::site_at(&site_key(number)),
         value: codec::encode(&crate::samples::site_record()),
@@ -299,7 +291,7 @@ fn rows_that_a_shard_could_not_have_are_refused() {
         ..site(own[0])
     };
     let watermark = StoredRow {
-        key: keys::watermark(common::SHARD, ShardId(2)),
+        key: keys::watermark(SHARD, ShardId(2)),
         value: codec::encode(&crate::samples::watermark()),
     };
     let counts = StoredRow {
@@ -308,8 +300,10 @@ fn rows_that_a_shard_could_not_have_are_refused() {
     };
     for row in [site(foreign[0]), damaged, watermark, counts] {
         let before = shard.rows.clone();
-        let refused = shard.apply(rows_step(vec![site(own[0]), row]));
-        assert_eq!(error_kind(&refused), CommandErrorKind::NotRestored);
+        shard.assert_error(
+            rows_step(vec![site(own[0]), row]),
+            CommandErrorKind::NotRestored,
+        );
         assert_eq!(shard.rows, before);
     }
     let accepted = shard.apply(rows_step(vec![site(own[0])]));
@@ -320,10 +314,9 @@ fn rows_that_a_shard_could_not_have_are_refused() {
 #[test]
 fn sales_without_a_program_are_an_error_wherever_they_are_read() {
     let mut shard = Shard::new(4, 2);
-    shard.apply(CommandBody::PutSites(vec![profile(1, "One")]));
+    shard.apply(put_site(1, "One"));
     shard.sell(1, 7, 2);
-    let mut redistribution =
-        Redistribution::new([(common::SHARD, RingRange::FULL)], common::version());
+    let mut redistribution = Redistribution::new([(SHARD, RingRange::FULL)]);
     let mut summary = Summarizer::default();
     let of_program = |key: &[u8]| StateKind::of(key) == Some(StateKind::Program);
     let rest = shard.rows.iter().filter(|(key, _)| !of_program(key));
@@ -348,13 +341,11 @@ fn the_audit_log_continues_that_of_the_backup() {
     old.apply(record("old 1"));
     old.apply(record("old 2"));
 
-    let mut new = Shard::empty();
-    new.apply(adopt(RingRange::FULL));
+    let mut new = Shard::owning(RingRange::FULL);
     new.apply(record("before"));
     new.apply(rows_step(Vec::new()));
     new.apply(record("meanwhile"));
-    let mut redistribution =
-        Redistribution::new([(common::SHARD, RingRange::FULL)], common::version());
+    let mut redistribution = Redistribution::new([(SHARD, RingRange::FULL)]);
     let mut placed = Vec::new();
     for (key, value) in &old.rows {
         redistribution.add(key, value, &mut placed).unwrap();

@@ -1,17 +1,11 @@
 //! Sales, voids, programs and time, one rule of the ledger at a time.
 
-use crate::common::{
-    DAY_MS, EPOCH, MONDAY_MS, NINE_MS, SHARD, Shard, error_kind, mask, program, record_sale,
-    recorded, request, rule, sale, sale_request, site_code, use_version, void, voided,
-};
-use quorate_core::ledger;
 use quorate_proto::{
-    command::{Command, CommandBody},
-    ids::{ClusterVersion, Epoch, RuleId},
-    outcome::CommandErrorKind,
-    sale::{DenialReason, SaleRequest, VoidRefusal, Window},
-    stock::OutboxKind,
+    ids::RuleId,
+    sale::{SaleRequest, Window},
 };
+
+use crate::common::*;
 
 const WEEK: Window = Window {
     start_ms: MONDAY_MS,
@@ -73,8 +67,7 @@ fn a_quantity_above_the_limit_is_denied_without_a_date() {
         (exhausted.remaining, exhausted.next_eligible_ms),
         (0, Some(WEEK.end_ms))
     );
-    let outcome = shard.apply(sale(4, 7, 6, 1));
-    assert_eq!(error_kind(&outcome), CommandErrorKind::QuantityTooLarge);
+    shard.assert_error(sale(4, 7, 6, 1), CommandErrorKind::QuantityTooLarge);
 }
 
 #[test]
@@ -170,10 +163,7 @@ fn sales_before_a_rule_change_in_mid_week_count() {
     let rules = [rule("two", MONDAY_MS, 2, 2), rule("ten", thursday, 10, 9)];
     let mut shard = Shard::with_rules(&rules);
     shard.sell(1, 7, 2);
-    assert_eq!(
-        error_kind(&shard.apply(sale(2, 7, 3, 1))),
-        CommandErrorKind::QuantityTooLarge
-    );
+    shard.assert_error(sale(2, 7, 3, 1), CommandErrorKind::QuantityTooLarge);
     shard.now_ms = thursday;
     let sold = shard.sell(2, 7, 8);
     assert_eq!((sold.denied, sold.remaining, sold.limit), (None, 0, 10));
@@ -192,10 +182,11 @@ fn commands_with_errors_write_nothing() {
     };
     shard.apply(CommandBody::Checkpoint { id: 1 });
     let before = shard.rows.clone();
-    let unknown = shard.apply(record_sale(1, other_program));
-    assert_eq!(error_kind(&unknown), CommandErrorKind::UnknownProgram);
-    let too_large = shard.apply(sale(1, 7, 3, 1));
-    assert_eq!(error_kind(&too_large), CommandErrorKind::QuantityTooLarge);
+    shard.assert_error(
+        record_sale(1, other_program),
+        CommandErrorKind::UnknownProgram,
+    );
+    shard.assert_error(sale(1, 7, 3, 1), CommandErrorKind::QuantityTooLarge);
     assert_eq!(shard.rows, before);
     assert_eq!(shard.sell(1, 7, 2).denied, None, "the id was not used up");
 }
@@ -237,13 +228,13 @@ fn a_program_is_replaced_only_by_a_newer_version_that_may_succeed_it() {
     use_version(ClusterVersion::FIRST);
     let mut shard = Shard::new(2, 2);
     let newer = [rule("r1", MONDAY_MS, 2, 2), rule("r2", NINE_MS, 5, 5)];
-    shard.apply(CommandBody::PutProgram(program(&newer, 1)));
+    shard.apply(put_rules(&newer, 1));
     assert_eq!(shard.check(7, 1).limit, 2, "same version");
-    shard.apply(CommandBody::PutProgram(program(&newer[1..], 2)));
+    shard.apply(put_rules(&newer[1..], 2));
     assert_eq!(shard.check(7, 1).limit, 2, "rule r1 would be removed");
     let outcomes = shard.batch(vec![
         sale(1, 7, 2, 1),
-        CommandBody::PutProgram(program(&newer, 2)),
+        put_rules(&newer, 2),
         sale(2, 7, 3, 1),
     ]);
     assert_eq!(

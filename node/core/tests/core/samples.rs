@@ -1,15 +1,11 @@
-//! Values of every kind that is stored, logged or sent, in which every field is set.
+//! Values of every kind that is stored, logged or sent. Each sets the fields that its cluster version has.
 
 use std::num::NonZeroU32;
 
 use bytes::Bytes;
-use quorate_core::{
-    codec, keys,
-    ledger::{
-        CitizenRecord, ClockCorrection, CountedSession, DayUnits, Denial, EarlyVoid, OlderSales,
-        RepairFacts, RestoredBackup, RevokedKey, ShardFacts, SiteSessions, StockJournal,
-        UnconfirmedSlip, Watermark,
-    },
+use quorate_core::ledger::{
+    ClockCorrection, CountedSession, DayUnits, Denial, EarlyVoid, OlderSales, RepairFacts,
+    RestoredBackup, RevokedKey, ShardMeta, SiteSessions, StockJournal, UnconfirmedSlip, Watermark,
 };
 use quorate_proto::{
     audit::{AuditEntry, OperatorAction},
@@ -18,58 +14,43 @@ use quorate_proto::{
         AbsentReplica, ClusterView, JoiningReplica, NodeInfo, PendingChange, ProtectedChange,
         RestoredCluster, SessionLimit, SettingChange, ShardInfo, SystemCommand, SystemOutcome,
     },
-    command::{
-        AcceptDeviceSlips, Batch, Command, CommandBody, CopyRecord, CountSession, DeliverStock,
-        PutDevice, RecordSlip, RevokeDevice, SetClockBack, Split, UnlistSlip,
-    },
+    command::{AcceptDeviceSlips, CopyRecord, DeliverStock, RevokeDevice, Split, UnlistSlip},
     counts::{
         AuditedStock, DayCounts, DayKey, DeniedChecks, ReasonCounts, RecordTotals, ShadowCounts,
         ShadowRow, ShardSummary, ShardTotals, SoldUnits, StockAudit,
     },
     deferred::{Deferred, DeferredWrite},
     encoding,
-    ids::{
-        ClusterVersion, Epoch, FoundingId, GroundId, NodeId, ProductId, ReplicaId, RingPosition,
-        RuleId, ShardId, SiteType,
-    },
+    ids::{FoundingId, GroundId, NodeId, ProductId, ReplicaId, RingPosition, RuleId, SiteType},
     log::{EntryId, LogEntry, LogRun, LogWatermark, LoggedBatch},
     operation::{
         Operation, OperationKind, OperationResult, Plan, ReplicaMove, ShardSplit, Waiting,
     },
     outcome::{
-        ClockOutcome, CommandError, CommandErrorKind, CopyOutcome, Outcome, PutDeviceOutcome,
-        PutSitesOutcome, RecordOutcome, RevocationOutcome, SessionOutcome, SlipOutcome, SlipResult,
-        StockOutcome, VoidOutcome,
+        ClockOutcome, CommandError, CopyOutcome, PutDeviceOutcome, PutSitesOutcome, RecordOutcome,
+        RevocationOutcome, SessionOutcome, SlipOutcome, StockOutcome, VoidOutcome,
     },
     placement::{GoalChange, PlacementGoal},
     program::{
-        BirthYearLimit, BirthYears, Digits, Product, Program, ProgramDraft, ProxyGround, Rotation,
-        RotationDigit, Rule, RuleState, WindowKind, ZoneRules,
+        BirthYearLimit, BirthYears, Digits, Product, ProxyGround, Rotation, RotationDigit,
+        RuleState, WindowKind, ZoneRules,
     },
-    query::{
-        Answer, DeviceAnswer, DevicesAnswer, Page, PageRequest, Query, StockAnswer, TimeRange,
-    },
-    repair::{DataRepair, Refill, Reopen, RepairSource, RepairedShard, ShardRepair},
-    ring::RingRange,
+    query::{DeviceAnswer, DevicesAnswer, PageRequest, StockAnswer, TimeRange},
+    repair::{DataRepair, Refill, RepairSource, RepairedShard, ShardRepair},
     sale::{
-        Claims, Confirmation, Copied, DenialReason, Goods, Proxy, Sale, SaleKind, SaleRequest,
-        SlipRejection, Verdict, VoidAttempt, VoidBy, VoidRefusal, Window,
+        Claims, Confirmation, Copied, Goods, Proxy, Sale, SaleKind, SaleRequest, Verdict,
+        VoidAttempt, VoidBy, Window,
     },
-    site::{
-        Coordinates, Device, KeyId, Revocation, RevocationOrder, SiteProfile, SiteRecord, SiteState,
-    },
+    site::{Coordinates, Device, KeyId, Revocation, SiteProfile, SiteRecord, SiteState},
     stock::{
-        AdjustmentReason, DeliveredRow, ListedSale, OutboxKind, OutboxRow, SiteSale,
-        StockAdjustment, StockChange, StockChangeKind, StockRecord,
+        AdjustmentReason, DeliveredRow, ListedSale, OutboxRow, SiteSale, StockAdjustment,
+        StockChange, StockRecord,
     },
     storage as raft,
     version::SupportedVersions,
 };
 
-use crate::common::{
-    self, MONDAY_MS, NINE_MS, adopt, citizen, correct, correction, device_id, mask, record_sale,
-    request, rule, sale, sale_request, site, site_code, void,
-};
+use crate::common::{self, *};
 
 const SPLIT: Split = Split {
     at: RingPosition(1 << 62),
@@ -97,19 +78,10 @@ pub(crate) fn commands() -> Vec<CommandBody> {
         CommandBody::RecordSlip(unconfirmed_slip().slip),
         void(2, 7, 1, 1),
         correct(3, 7, 1),
-        common::review(1, 7, true),
-        CommandBody::PutSites(vec![site_profile(), common::profile(2, "")]),
-        CommandBody::PutDevice(PutDevice {
-            site_code: site_code(1),
-            device_id: device_id(),
-            public_key: [5; 32],
-            replace: Some(revocation().order),
-        }),
-        CommandBody::RevokeDevice(RevokeDevice {
-            site_code: site_code(1),
-            device_id: device_id(),
-            order: revocation().order,
-        }),
+        review(1, 7, true),
+        CommandBody::PutSites(vec![site_profile(), profile(2, "")]),
+        put_device(1, device_id(), 5, Some(stolen("kim"))),
+        revoke_device(1, device_id(), "kim"),
         CommandBody::AcceptDeviceSlips(AcceptDeviceSlips {
             site_code: site_code(1),
             device_id: device_id(),
@@ -121,29 +93,17 @@ pub(crate) fn commands() -> Vec<CommandBody> {
         CommandBody::PutProgram(program()),
         CommandBody::Checkpoint { id: 300 },
         adopt(RingRange::FULL),
-        CommandBody::SuspendSite {
-            site_code: site_code(1),
-            suspended: true,
-            closed: true,
-        },
+        suspend(1, true, true),
         CommandBody::DeliverStock(delivery()),
         CommandBody::AcknowledgeOutbox { seq: 258 },
         CommandBody::Split(SPLIT),
-        CommandBody::CountSession(CountSession {
-            site_code: site_code(1),
-            device_id: device_id(),
-            terminals_max: NonZeroU32::MIN,
-            lifetime_ms: 900_000,
-        }),
+        log_in(1, 1, 1),
         CommandBody::ForgetSessions {
             site_code: site_code(1),
         },
-        CommandBody::SetClockBack(SetClockBack {
-            operator: "operator".to_owned(),
-            reason: "wrong clock".to_owned(),
-        }),
+        set_back("operator", "wrong clock"),
         CommandBody::RecordAction(audit_entry().action),
-        CommandBody::FollowPeppers(common::peppers(2)),
+        CommandBody::FollowPeppers(peppers(2)),
         CommandBody::CopyRecord(CopyRecord {
             citizen: citizen(7),
             program: mask(),
@@ -163,12 +123,8 @@ pub(crate) fn commands() -> Vec<CommandBody> {
     });
     let backup = BackupId::new([9; 16]);
     let restore = |step| CommandBody::Restore(Restore { backup, step });
-    let row = StoredRow {
-        key: vec![1, 2],
-        value: vec![3],
-    };
     let restores = [
-        restore(RestoreStep::Rows(vec![row])),
+        restore(RestoreStep::Rows(vec![stored_row()])),
         restore(RestoreStep::End(shard_facts().totals)),
     ];
     commands
@@ -189,12 +145,19 @@ pub(crate) fn batch() -> Batch {
     }
 }
 
-fn frozen_record() -> Page<StoredRow> {
+fn stored_row() -> StoredRow {
     let (key, value) = (vec![1, 2], vec![3]);
-    Page {
-        rows: vec![StoredRow { key, value }],
-        next: b"next".to_vec(),
-    }
+    StoredRow { key, value }
+}
+
+/// A page that is not the last.
+fn page<T>(rows: Vec<T>) -> Page<T> {
+    let next = b"next".to_vec();
+    Page { rows, next }
+}
+
+fn frozen_record() -> Page<StoredRow> {
+    page(vec![stored_row()])
 }
 
 fn by_proxy() -> SaleRequest {
@@ -220,6 +183,15 @@ fn by_proxy() -> SaleRequest {
 
 /// At least one outcome of each kind.
 pub(crate) fn outcomes() -> Vec<Outcome> {
+    let rejected = SlipOutcome {
+        result: SlipResult::Rejected(SlipRejection::TooOld),
+        over_by: 0,
+        remaining: 1,
+        irregularity: None,
+        irregularity_detail: None,
+        product: None,
+        undone_at_ms: None,
+    };
     vec![
         Outcome::Record(RecordOutcome {
             verdict: verdict(),
@@ -230,21 +202,10 @@ pub(crate) fn outcomes() -> Vec<Outcome> {
         Outcome::Slip(SlipOutcome {
             result: SlipResult::OverQuotaRecorded,
             over_by: 2,
-            remaining: 1,
             irregularity: Some(DenialReason::ProgramClosed),
-            irregularity_detail: None,
-            product: None,
-            undone_at_ms: None,
+            ..rejected
         }),
-        Outcome::Slip(SlipOutcome {
-            result: SlipResult::Rejected(SlipRejection::TooOld),
-            over_by: 0,
-            remaining: 1,
-            irregularity: None,
-            irregularity_detail: None,
-            product: None,
-            undone_at_ms: None,
-        }),
+        Outcome::Slip(rejected),
         Outcome::Void(VoidOutcome {
             refused: Some(VoidRefusal::TooLate),
             quantity: 2,
@@ -325,27 +286,15 @@ pub(crate) fn queries() -> Vec<Query> {
     };
     vec![
         Query::Check(by_proxy()),
-        Query::Sales {
-            citizen: citizen(7),
-            program: mask(),
-            after: page.after.clone(),
-        },
-        Query::Device {
-            site_code: site_code(1),
-            device_id: device_id(),
-        },
+        sales_query(citizen(7), page.after.clone()),
+        device_query(1, device_id()),
         Query::Devices {
             site_code: site_code(1),
         },
         Query::KeyBlocked {
             public_key: [6; 32],
         },
-        Query::Daily {
-            program: mask(),
-            first_date: 20_200_309,
-            last_date: 20_200_315,
-            page: page.clone(),
-        },
+        daily(20_200_309, 20_200_315, page.clone()),
         Query::Shadow { program: mask() },
         Query::Stock {
             site_code: site_code(1),
@@ -364,7 +313,7 @@ pub(crate) fn queries() -> Vec<Query> {
         Query::Log {
             after: Some(log_run().after),
         },
-        Query::AwaitedSlips(common::first_page(500)),
+        Query::AwaitedSlips(first_page(500)),
         Query::FrozenRecord {
             citizen: citizen(7),
             program: mask(),
@@ -399,33 +348,15 @@ fn log_run() -> LogRun {
 
 /// One answer of each kind.
 pub(crate) fn answers() -> Vec<Answer> {
-    fn page<T>(row: T) -> Page<T> {
-        Page {
-            rows: vec![row],
-            next: b"next".to_vec(),
-        }
-    }
     let listed = ListedSale {
         request_id: request(1),
         sold_at_ms: NINE_MS,
         sale: site_sale(),
         awaits_confirmation: true,
     };
-    let site = SiteState {
-        profile: site_profile(),
-        suspended: true,
-        notice: "from 2 pm".to_owned(),
-        updated_at_ms: NINE_MS,
-        products: vec![(product(), stock_record())],
-        closed: true,
-        revoked_keys: vec![KeyId(7)],
-    };
     vec![
         Answer::Check(verdict()),
-        Answer::Sales(Page {
-            rows: citizen_record().sales,
-            next: b"next".to_vec(),
-        }),
+        Answer::Sales(page(citizen_record().sales)),
         Answer::Device(DeviceAnswer {
             site: Some(site_profile()),
             public_key: Some([5; 32].into()),
@@ -439,22 +370,22 @@ pub(crate) fn answers() -> Vec<Answer> {
             devices: Some(vec![revoked_device()]),
         }),
         Answer::KeyBlocked(true),
-        Answer::Daily(page((day_key(), day_counts()))),
+        Answer::Daily(page(vec![(day_key(), day_counts())])),
         Answer::Shadow(vec![ShadowRow {
             rule: rule_id(),
             counts: shadow_counts(),
         }]),
         Answer::Stock(StockAnswer {
-            site: Some(site),
+            site: Some(site_state()),
             now_ms: NINE_MS,
         }),
-        Answer::SiteSales(page(listed)),
-        Answer::OverQuota(page((Some(site_profile()), listed))),
+        Answer::SiteSales(page(vec![listed])),
+        Answer::OverQuota(page(vec![(Some(site_profile()), listed)])),
         Answer::Audit(vec![audit_entry()]),
         Answer::LogPosition,
         Answer::Log(Some(log_run())),
         Answer::FrozenRecord(frozen_record()),
-        Answer::AwaitedSlips(page(unconfirmed_slip().slip)),
+        Answer::AwaitedSlips(page(vec![unconfirmed_slip().slip])),
         Answer::Error(command_error()),
     ]
 }
@@ -550,21 +481,7 @@ pub(crate) fn citizen_record() -> CitizenRecord {
             }],
             checked: Some(request(8)),
         }),
-        early_voids: None,
-        row: None,
-        copied_serial: None,
-        copied_hold: None,
-        scheme: None,
-        earlier_imports: Vec::new(),
-        is_listed: None,
-        grants: Vec::new(),
-        import: None,
-        totals: Vec::new(),
-        earlier: None,
-        outside: None,
-        set_aside_ms: None,
-        usage: None,
-        was_cut: None,
+        ..CitizenRecord::default()
     }
 }
 
@@ -591,17 +508,14 @@ pub(crate) fn unconfirmed_slip() -> UnconfirmedSlip {
 pub(crate) fn site_profile() -> SiteProfile {
     SiteProfile {
         coordinates: Coordinates::new(37.5665, 126.978),
-        ..common::profile(1, "약국")
+        ..profile(1, "약국")
     }
 }
 
 fn revocation() -> Revocation {
     Revocation {
         at_ms: NINE_MS,
-        order: RevocationOrder {
-            operator: "kim".to_owned(),
-            reason: "stolen".to_owned(),
-        },
+        order: stolen("kim"),
         slips_until_ms: Some(NINE_MS),
     }
 }
@@ -649,9 +563,7 @@ pub(crate) fn stock_record() -> StockRecord {
         updated_at_ms: NINE_MS + 1,
         last_received_ms: Some(NINE_MS),
         last_sold_ms: Some(NINE_MS + 1),
-        sold_out_date: None,
-        accepted: None,
-        books: None,
+        ..StockRecord::default()
     }
 }
 
@@ -752,12 +664,7 @@ pub(crate) fn day_counts() -> DayCounts {
         voided_units: 7,
         denials: reason_counts(),
         id_mismatches: 8,
-        denied_checks: None,
-        exceptions: None,
-        products: None,
-        sold_out_sites: None,
-        irregular_sales: None,
-        over_quota_cleared: None,
+        ..DayCounts::default()
     }
 }
 
@@ -793,8 +700,8 @@ pub(crate) fn watermark() -> Watermark {
     }
 }
 
-pub(crate) fn shard_facts() -> ShardFacts {
-    ShardFacts {
+pub(crate) fn shard_facts() -> ShardMeta {
+    ShardMeta {
         range: Some(RingRange::FULL),
         epoch: Epoch(1),
         clock_ms: NINE_MS,
@@ -828,12 +735,9 @@ pub(crate) fn shard_facts() -> ShardFacts {
             actions: Some(vec![audit_entry()]),
         }),
         version: ClusterVersion(2),
-        peppers: Some(common::peppers(2)),
+        peppers: Some(peppers(2)),
         deleting_after: Some(vec![1].into()),
-        erasure: None,
-        repairs: None,
-        frozen: None,
-        heritage: None,
+        ..ShardMeta::default()
     }
 }
 
@@ -887,14 +791,7 @@ pub(crate) fn program_with_everything() -> Program {
         ..rule("fixed", 2, 0, 0)
     };
     Program::new(ProgramDraft {
-        products: vec![Product {
-            id: product(),
-            name: "KF94".to_owned(),
-            unit: None,
-            decimals: None,
-            weight: None,
-            levels: None,
-        }],
+        products: vec![Product::new(product(), "KF94")],
         holidays: vec!["2020-05-05".parse().unwrap()],
         ..common::draft(&[rolling, fixed], 3)
     })
@@ -961,7 +858,7 @@ pub(crate) fn view() -> ClusterView {
             backup: BackupId::new([8; 16]),
             complete: false,
         }),
-        peppers: Some(common::peppers(2)),
+        peppers: Some(peppers(2)),
         ..ClusterView::default()
     }
 }
@@ -985,13 +882,13 @@ pub(crate) fn second_view() -> ClusterView {
 /// The stored values that the third cluster version has extended.
 pub(crate) fn third_values() -> Vec<(&'static str, Vec<u8>)> {
     let view = ClusterView {
-        chosen_default: Some(common::mask()),
+        chosen_default: Some(mask()),
         ..second_view()
     };
     let early_void = EarlyVoid {
-        sale_request_id: common::request(9),
+        sale_request_id: request(9),
         site_code: site_code(1),
-        decided_at_ms: common::NINE_MS,
+        decided_at_ms: NINE_MS,
     };
     let record = CitizenRecord {
         early_voids: Some(vec![early_void]),
@@ -1009,34 +906,14 @@ pub(crate) fn third_values() -> Vec<(&'static str, Vec<u8>)> {
 }
 
 /// One for each command that the third cluster version has added.
-pub(crate) fn third_batches() -> Vec<(&'static str, Batch)> {
-    let day = DayKey {
-        date: 20_200_311,
-        site_type: SiteType::PHARMACY,
-        region: common::site(1).region,
-    };
+pub(crate) fn third_commands() -> Vec<(&'static str, CommandBody)> {
     let rule = RuleId::parse("r2").unwrap();
     let counts = CommandBody::CountChecks(DeniedChecks {
-        days: [((common::mask(), day), day_counts().denials)].into(),
-        shadows: [((common::mask(), rule), shadow_counts())].into(),
+        days: [((mask(), day_key()), day_counts().denials)].into(),
+        shadows: [((mask(), rule), shadow_counts())].into(),
     });
-    let held = CommandBody::ChangeStock {
-        site_code: site_code(1),
-        change: StockChange {
-            request_id: common::request(9),
-            kind: StockChangeKind::HeldChanged(product(), -2),
-            at_ms: 0,
-            device_id: None,
-        },
-    };
-    let batch = |body| Batch {
-        time_ms: common::NINE_MS,
-        commands: vec![common::command(body)],
-    };
-    vec![
-        ("batch-count-checks", batch(counts)),
-        ("batch-change-held", batch(held)),
-    ]
+    let held = change_stock(9, 1, StockChangeKind::HeldChanged(product(), -2));
+    vec![("batch-count-checks", counts), ("batch-change-held", held)]
 }
 
 /// The stored values that the fourth cluster version has extended.
@@ -1056,7 +933,7 @@ pub(crate) fn fourth_values() -> Vec<(&'static str, Vec<u8>)> {
             hash: [5; 32],
         },
     };
-    let facts = ShardFacts {
+    let facts = ShardMeta {
         erasure: Some(erasure),
         ..shard_facts()
     };
@@ -1069,129 +946,58 @@ pub(crate) fn fourth_values() -> Vec<(&'static str, Vec<u8>)> {
 }
 
 /// One for each command that the fourth cluster version has added or extended.
-pub(crate) fn fourth_batches() -> Vec<(&'static str, Batch)> {
-    let period = Program::new(ProgramDraft {
+pub(crate) fn fourth_commands() -> Vec<(&'static str, CommandBody)> {
+    let sweep = CommandBody::Sweep {
+        elapsed_ms: 3_600_000,
+    };
+    let late_slip = CommandBody::RecordLateSlip(unconfirmed_slip().slip);
+    let review = CommandBody::ReviewListedSlip(slip_review(1, 7, true));
+    let period = put_program(ProgramDraft {
         erase_after_days: Some(90),
         ..program().to_draft()
     });
-    let review = common::slip_review(1, 7, true);
-    let batch = |body| Batch {
-        time_ms: NINE_MS,
-        commands: vec![common::command(body)],
-    };
-    let erasure = [
-        (
-            "batch-sweep",
-            batch(CommandBody::Sweep {
-                elapsed_ms: 3_600_000,
-            }),
-        ),
-        (
-            "batch-late-slip",
-            batch(CommandBody::RecordLateSlip(unconfirmed_slip().slip)),
-        ),
-        (
-            "batch-review-listed",
-            batch(CommandBody::ReviewListedSlip(review)),
-        ),
-        (
-            "batch-put-period",
-            batch(CommandBody::PutProgram(period.unwrap())),
-        ),
-        (
-            "batch-put-removed",
-            batch(CommandBody::PutProgram(program().removed(NINE_MS))),
-        ),
-    ];
-    erasure.into_iter().chain(repair_batches()).collect()
-}
-
-/// Those that need the fourth cluster version.
-pub(crate) fn fourth_system_commands() -> Vec<(&'static str, SystemCommand)> {
-    let remove = SettingChange::Protected {
-        change: ProtectedChange::RemoveProgram {
-            program: common::mask(),
-        },
-        operator: "kim".to_owned(),
-        proposed_at_ms: NINE_MS,
-    };
-    let restore = SettingChange::FinishRestore {
-        backup: BackupId::new([8; 16]),
-        settings: ClusterSettings {
-            programs: vec![program().removed(NINE_MS)],
-            chosen_default: Some(common::mask()),
-            ..ClusterSettings::default()
-        },
-    };
-    let erasure = [
-        (
-            "system-remove-program",
-            SystemCommand::ChangeSetting(remove),
-        ),
-        (
-            "system-restore-fourth",
-            SystemCommand::ChangeSetting(restore),
-        ),
-    ];
-    erasure
-        .into_iter()
-        .chain(repair_system_commands())
-        .collect()
-}
-
-pub(crate) fn repaired_view() -> ClusterView {
-    let mut view = second_view();
-    view.last_repair = Some(1);
-    view.shards[0].repair = Some(ShardRepair {
-        number: 1,
-        replica: ReplicaId(1_004),
-        pending: Some(RepairSource::Replica),
-        replicas_wanted: 3,
-        avoided: Some(NodeId(2)),
-    });
-    view
-}
-
-pub(crate) fn repaired_facts() -> ShardFacts {
-    let repairs = RepairFacts {
-        is_refilling: true,
-        rewound_for: 1,
-        outbox_offsets: vec![(2, 3)],
-    };
-    ShardFacts {
-        repairs: Some(repairs),
-        ..shard_facts()
-    }
-}
-
-fn repair_batches() -> [(&'static str, Batch); 3] {
-    let reopen = CommandBody::Reopen(Reopen {
-        range: RingRange::FULL,
-        epoch: Epoch(7),
-        outbox_rows: Some(2),
-    });
+    let removed = CommandBody::PutProgram(program().removed(NINE_MS));
+    let reopen = reopen(RingRange::FULL, Epoch(7), Some(2));
     let refill = CommandBody::Refill(Refill {
         epoch: Epoch(7),
-        rows: vec![StoredRow {
-            key: vec![1, 2],
-            value: vec![3],
-        }],
+        rows: vec![stored_row()],
         facts: Some(vec![4].into()),
         predecessors: Vec::new(),
     });
     let rewind = CommandBody::RewindOutbox { repairs: 1 };
-    let batch = |body| Batch {
-        time_ms: NINE_MS,
-        commands: vec![common::command(body)],
-    };
-    [
-        ("batch-reopen", batch(reopen)),
-        ("batch-refill", batch(refill)),
-        ("batch-rewind-outbox", batch(rewind)),
+    vec![
+        ("batch-sweep", sweep),
+        ("batch-late-slip", late_slip),
+        ("batch-review-listed", review),
+        ("batch-put-period", period),
+        ("batch-put-removed", removed),
+        ("batch-reopen", reopen),
+        ("batch-refill", refill),
+        ("batch-rewind-outbox", rewind),
     ]
 }
 
-fn repair_system_commands() -> [(&'static str, SystemCommand); 2] {
+fn protected(change: ProtectedChange) -> SystemCommand {
+    SystemCommand::ChangeSetting(SettingChange::Protected {
+        change,
+        operator: "kim".to_owned(),
+        proposed_at_ms: NINE_MS,
+    })
+}
+
+fn finish_restore(settings: ClusterSettings) -> SystemCommand {
+    let backup = BackupId::new([8; 16]);
+    SystemCommand::ChangeSetting(SettingChange::FinishRestore { backup, settings })
+}
+
+/// Those that need the fourth cluster version.
+pub(crate) fn fourth_system_commands() -> Vec<(&'static str, SystemCommand)> {
+    let remove = protected(ProtectedChange::RemoveProgram { program: mask() });
+    let restore = finish_restore(ClusterSettings {
+        programs: vec![program().removed(NINE_MS)],
+        chosen_default: Some(mask()),
+        ..ClusterSettings::default()
+    });
     let shard = RepairedShard {
         shard: ShardId(1),
         range: RingRange::FULL,
@@ -1207,37 +1013,49 @@ fn repair_system_commands() -> [(&'static str, SystemCommand); 2] {
         proposed_at_ms: NINE_MS,
     };
     let adopt = SystemCommand::AdoptView(Box::new(repaired_view()));
-    [
+    vec![
+        ("system-remove-program", remove),
+        ("system-restore-fourth", restore),
         ("system-repair-shards", SystemCommand::ChangeSetting(repair)),
         ("system-adopt-view", adopt),
     ]
 }
 
+pub(crate) fn repaired_view() -> ClusterView {
+    let mut view = second_view();
+    view.last_repair = Some(1);
+    view.shards[0].repair = Some(ShardRepair {
+        number: 1,
+        replica: ReplicaId(1_004),
+        pending: Some(RepairSource::Replica),
+        replicas_wanted: 3,
+        avoided: Some(NodeId(2)),
+    });
+    view
+}
+
+pub(crate) fn repaired_facts() -> ShardMeta {
+    let repairs = RepairFacts {
+        is_refilling: true,
+        rewound_for: 1,
+        outbox_offsets: vec![(2, 3)],
+    };
+    ShardMeta {
+        repairs: Some(repairs),
+        ..shard_facts()
+    }
+}
+
 /// Those that need the third cluster version.
 pub(crate) fn third_system_commands() -> Vec<(&'static str, SystemCommand)> {
-    let choose = SettingChange::Protected {
-        change: ProtectedChange::DefaultProgram {
-            program: common::mask(),
-        },
-        operator: "kim".to_owned(),
-        proposed_at_ms: common::NINE_MS,
-    };
-    let restore = SettingChange::FinishRestore {
-        backup: BackupId::new([8; 16]),
-        settings: ClusterSettings {
-            chosen_default: Some(common::mask()),
-            ..ClusterSettings::default()
-        },
-    };
+    let choose = protected(ProtectedChange::DefaultProgram { program: mask() });
+    let restore = finish_restore(ClusterSettings {
+        chosen_default: Some(mask()),
+        ..ClusterSettings::default()
+    });
     vec![
-        (
-            "system-default-program",
-            SystemCommand::ChangeSetting(choose),
-        ),
-        (
-            "system-restore-third",
-            SystemCommand::ChangeSetting(restore),
-        ),
+        ("system-default-program", choose),
+        ("system-restore-third", restore),
     ]
 }
 
@@ -1245,11 +1063,8 @@ pub(crate) fn third_system_commands() -> Vec<(&'static str, SystemCommand)> {
 pub(crate) fn deferred() -> Vec<Deferred> {
     let revocation = RevokeDevice {
         site_code: site_code(1),
-        device_id: common::device_id(),
-        order: RevocationOrder {
-            operator: "kim".to_owned(),
-            reason: "stolen".to_owned(),
-        },
+        device_id: device_id(),
+        order: stolen("kim"),
     };
     let writes = [
         DeferredWrite::Action(OperatorAction::new("kim", "revoke-device", "P-1")),
@@ -1299,10 +1114,7 @@ pub(crate) fn second_system_commands() -> Vec<(&'static str, SystemCommand)> {
         write: DeferredWrite::BlockedKey([6; 32]),
         proposed_at_ms: NINE_MS,
     });
-    let finish_restore = SystemCommand::ChangeSetting(SettingChange::FinishRestore {
-        backup: BackupId::new([8; 16]),
-        settings: ClusterSettings::from(&second_view()),
-    });
+    let finish_restore = finish_restore(ClusterSettings::from(&second_view()));
     vec![
         ("system-name-founding", name_founding),
         ("system-update-zone-rules", update_zone_rules),
@@ -1337,7 +1149,7 @@ fn operations() -> Vec<Operation> {
         ),
         (OperationKind::MoveReplica(replica_move()), Some(failed)),
         (OperationKind::TransferLeader { shard, to: node }, None),
-        (OperationKind::Balance, None),
+        (OperationKind::Rebalance, None),
         (OperationKind::SplitShard(SHARD_SPLIT), None),
         (OperationKind::SplitUntil { shards: 64 }, None),
     ];
@@ -1376,20 +1188,12 @@ pub(crate) fn system_commands() -> Vec<(&'static str, SystemCommand)> {
         shard: ShardId(1),
         replica: ReplicaId(2),
     };
-    let put_program = SystemCommand::ChangeSetting(SettingChange::Protected {
-        change: ProtectedChange::Program {
-            program: program(),
-            expected_version: 8,
-            immediate: true,
-        },
-        operator: "kim".to_owned(),
-        proposed_at_ms: NINE_MS,
+    let put_program = protected(ProtectedChange::Program {
+        program: program(),
+        expected_version: 8,
+        immediate: true,
     });
-    let require_approval = SystemCommand::ChangeSetting(SettingChange::Protected {
-        change: ProtectedChange::RequireApproval { required: true },
-        operator: "kim".to_owned(),
-        proposed_at_ms: NINE_MS,
-    });
+    let require_approval = protected(ProtectedChange::RequireApproval { required: true });
     let approve = SystemCommand::ChangeSetting(SettingChange::Approve {
         number: 9,
         operator: "lee".to_owned(),
@@ -1423,20 +1227,13 @@ pub(crate) fn system_commands() -> Vec<(&'static str, SystemCommand)> {
     let node = NodeId(3);
     let backup = BackupId::new([8; 16]);
     let begin_restore = SystemCommand::ChangeSetting(SettingChange::BeginRestore { backup });
-    let finish_restore = SystemCommand::ChangeSetting(SettingChange::FinishRestore {
-        backup,
-        settings: ClusterSettings {
-            desk_guards: None,
-            portals: Vec::new(),
-            deferred: Vec::new(),
-            programs: vec![program()],
-            session_limits: Vec::new(),
-            approval_required: true,
-            peppers: view().peppers,
-            chosen_default: None,
-        },
+    let finish_restore = finish_restore(ClusterSettings {
+        programs: vec![program()],
+        approval_required: true,
+        peppers: view().peppers,
+        ..ClusterSettings::default()
     });
-    let (name, proposed_at_ms) = (common::peppers(2).current, NINE_MS);
+    let (name, proposed_at_ms) = (peppers(2).current, NINE_MS);
     let [name_pepper, replace_pepper, retire_pepper] = [
         SettingChange::NamePepper { name },
         SettingChange::ReplacePepper {
@@ -1569,17 +1366,17 @@ pub(crate) fn raft_rows() -> Vec<(&'static str, Vec<u8>)> {
     ]
 }
 
+/// The values as they are sent, all under one name.
+pub(crate) fn sent<T: minicbor::Encode<()>>(
+    name: &'static str,
+    values: &[T],
+) -> Vec<(&'static str, Vec<u8>)> {
+    let named = |value| (name, encoding::encode(value));
+    values.iter().map(named).collect()
+}
+
 /// Values sent between processes, by name.
 pub(crate) fn sent_values() -> Vec<(&'static str, Vec<u8>)> {
-    fn all<T: minicbor::Encode<()>>(
-        name: &'static str,
-        values: &[T],
-    ) -> Vec<(&'static str, Vec<u8>)> {
-        values
-            .iter()
-            .map(|value| (name, encoding::encode(value)))
-            .collect()
-    }
     let system_outcomes =
         [None, Some("there is no shard 9".to_owned())].map(|refused| SystemOutcome {
             refused_for_now: refused.is_some(),
@@ -1593,15 +1390,15 @@ pub(crate) fn sent_values() -> Vec<(&'static str, Vec<u8>)> {
             log_index: 9,
         });
     [
-        all("command", &commands()),
-        all("outcome", &outcomes()),
-        all("query", &queries()),
-        all("answer", &answers()),
-        all("delivery", &[delivery()]),
-        all("system-outcome", &system_outcomes),
-        all("site-state", &[site_state()]),
-        all("shard-summary", &[shard_summary()]),
-        all("stock-audit", &[stock_audit()]),
+        sent("command", &commands()),
+        sent("outcome", &outcomes()),
+        sent("query", &queries()),
+        sent("answer", &answers()),
+        sent("delivery", &[delivery()]),
+        sent("system-outcome", &system_outcomes),
+        sent("site-state", &[site_state()]),
+        sent("shard-summary", &[shard_summary()]),
+        sent("stock-audit", &[stock_audit()]),
     ]
     .concat()
 }
@@ -1641,17 +1438,15 @@ fn stock_audit() -> StockAudit {
     StockAudit {
         clock_ms: NINE_MS,
         stock: vec![AuditedStock {
-            site: common::site_key(1),
+            site: site_key(1),
             product: product(),
             stock: stock_record(),
-            code: Some(common::site_code(1)),
+            code: Some(site_code(1)),
         }],
         watermarks: vec![(ShardId(8), 300)],
-        sold: [((common::site_code(1), product()), sold_units())].into(),
+        sold: [((site_code(1), product()), sold_units())].into(),
         rows: delivery().rows,
-        range: None,
-        watermarks_ahead: Vec::new(),
-        inherited_rows: Vec::new(),
+        ..StockAudit::default()
     }
 }
 

@@ -1,31 +1,8 @@
 //! Terminals that are logged in, where a site may have only so many at the same time.
 
-use std::num::NonZeroU32;
+use quorate_proto::outcome::SessionOutcome;
 
-use quorate_core::keys;
-use quorate_proto::{
-    command::{CommandBody, CountSession},
-    ids::DeviceId,
-    outcome::{CommandErrorKind, Outcome, SessionOutcome},
-    ring::even_split,
-};
-
-use crate::common::{Shard, adopt, error_kind, site_code, site_key};
-
-const LIFETIME_MS: u32 = 900_000;
-
-fn till(number: u32) -> DeviceId {
-    DeviceId::parse(&format!("till-{number}")).unwrap()
-}
-
-fn log_in(at_site: u64, terminal: u32, terminals_max: u32) -> CommandBody {
-    CommandBody::CountSession(CountSession {
-        site_code: site_code(at_site),
-        device_id: till(terminal),
-        terminals_max: NonZeroU32::new(terminals_max).unwrap(),
-        lifetime_ms: LIFETIME_MS,
-    })
-}
+use crate::common::*;
 
 fn forget(at_site: u64) -> CommandBody {
     CommandBody::ForgetSessions {
@@ -35,7 +12,7 @@ fn forget(at_site: u64) -> CommandBody {
 
 const COUNTED: Outcome = Outcome::Session(SessionOutcome::Counted);
 
-fn full(terminal: u32, ends_in_ms: u32) -> Outcome {
+fn full(terminal: usize, ends_in_ms: u32) -> Outcome {
     Outcome::Session(SessionOutcome::Full {
         device_id: till(terminal),
         ends_in_ms,
@@ -112,13 +89,8 @@ fn the_first_terminals_keep_their_places_under_a_lower_limit() {
 
 #[test]
 fn sessions_are_counted_in_the_shard_of_the_site() {
-    let position = site_key(1).position();
-    let parts = even_split(2);
-    let other = parts.iter().find(|part| !part.contains(position)).unwrap();
-    let mut shard = Shard::empty();
-    shard.apply(adopt(*other));
+    let mut shard = Shard::not_owning(site_key(1).position());
     for command in [log_in(1, 1, 1), forget(1)] {
-        let outcome = shard.apply(command);
-        assert_eq!(error_kind(&outcome), CommandErrorKind::WrongShard);
+        shard.assert_error(command, CommandErrorKind::WrongShard);
     }
 }

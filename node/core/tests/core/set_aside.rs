@@ -1,18 +1,9 @@
 //! A record that contradicts itself stops one holder, until it is rebuilt.
 
-use quorate_core::{
-    CoreError, Overlay, codec, keys,
-    ledger::{self, CitizenRecord},
-};
-use quorate_proto::{
-    command::{Batch, CommandBody},
-    ids::ClusterVersion,
-    outcome::{CommandErrorKind, Outcome},
-    query::{Answer, Page, Query},
-    set_aside::{RecordName, SetAsideRecord},
-};
+use quorate_core::{CoreError, Overlay};
+use quorate_proto::set_aside::{RecordName, SetAsideRecord};
 
-use crate::{common::*, extended::rice, restore::Cluster};
+use crate::{common::*, extended::rice};
 
 impl Shard {
     /// Gives a holder two sales, and stores them in the wrong order.
@@ -25,23 +16,17 @@ impl Shard {
     }
 
     fn edit(&mut self, who: u64, edit: impl FnOnce(&mut CitizenRecord)) {
-        let stored = self
-            .rows
-            .get_mut(&keys::citizen(&citizen(who), &mask()))
-            .unwrap();
+        let stored = self.rows.get_mut(&record_key(who)).unwrap();
         let mut record = codec::decode(stored).unwrap();
         edit(&mut record);
         *stored = codec::encode(&record);
     }
 
     fn set_aside(&self) -> Vec<RecordName> {
-        let page =
-            Page::<SetAsideRecord>::try_from(self.answer(&Query::SetAside(first_page(9)))).unwrap();
-        assert_eq!(
-            ledger::records_set_aside(&self.rows, &self.facts()).unwrap(),
-            page.rows.len()
-        );
-        page.rows.into_iter().map(|it| it.name).collect()
+        let listed = self.page::<SetAsideRecord>(&Query::SetAside(first_page(9)));
+        let counted = ledger::records_set_aside(&self.rows, &self.facts());
+        assert_eq!(counted.unwrap(), listed.len());
+        listed.into_iter().map(|it| it.name).collect()
     }
 
     fn rebuild(&mut self) {
@@ -111,8 +96,7 @@ fn a_check_is_refused_and_the_next_sweep_sets_the_record_aside() {
     assert!(matches!(answer, Answer::Error(error) if error.kind == CommandErrorKind::SetAside));
     // Nothing of it is erased meanwhile, and a backup keeps it set aside.
     shard.pass_days(100);
-    let mut restored = Cluster::restored(&[(1, shard.rows.clone())].into(), 1);
-    shard.rows = restored.shards.remove(&SHARD).unwrap();
+    let mut shard = shard.restored();
     shard.rebuild();
     assert_eq!(
         shard.audit().sold.values().map(|it| it.sold).sum::<u64>(),
@@ -128,10 +112,7 @@ fn a_rebuild_counts_sales_that_the_sums_have_lost() {
         shard.apply(rice(7, 100).exception("storm").sale(id));
     }
     shard.edit(7, |record| record.usage = Some(ledger::Usage::default()));
-    assert_eq!(
-        error_kind(&shard.apply(correct(50, 7, 3))),
-        CommandErrorKind::SetAside
-    );
+    shard.assert_error(correct(50, 7, 3), CommandErrorKind::SetAside);
     shard.rebuild();
     assert_eq!(voided(shard.apply(correct(50, 7, 3))).refused, None);
     shard.pass_days(1);
@@ -142,14 +123,8 @@ fn a_rebuild_counts_sales_that_the_sums_have_lost() {
 #[test]
 fn bytes_that_cannot_be_read_are_a_fault_of_one_disk_and_stop_the_replica() {
     let mut shard = Shard::extended();
-    shard
-        .rows
-        .get_mut(&keys::citizen(&citizen(7), &mask()))
-        .unwrap()[3] ^= 1;
-    let batch = Batch {
-        time_ms: shard.now_ms,
-        commands: vec![command(rice(7, 1).sale(1))],
-    };
+    shard.rows.get_mut(&record_key(7)).unwrap()[3] ^= 1;
+    let batch = batch_of(shard.now_ms, rice(7, 1).sale(1));
     let applied = ledger::apply_batch(
         &mut Overlay::new(&shard.rows),
         SHARD,

@@ -1,14 +1,11 @@
 //! The story of the sixth cluster version.
 
-use quorate_core::{ledger, version::Logged as _};
 use quorate_proto::{
     backup::StoredRow,
-    command::{Batch, CommandBody, DeliverStock, PutDevice, ReviewLargeSale},
+    command::ReviewLargeSale,
     fleet::{IssueCodes, SiteCodes, WantedTills},
-    ids::ClusterVersion,
-    query::{Answer, Query, TimeRange},
+    query::TimeRange,
     set_aside::RecordName,
-    site::Region,
     stock::{AcceptStock, StockOffset},
 };
 
@@ -22,21 +19,11 @@ impl Story {
     pub(crate) fn of_sixth() -> Self {
         use_version(ClusterVersion::SIXTH);
         let (mut shard, record) = (Shard::extended(), RecordName::new(citizen(1), mask()));
-        let suspend = |suspended| CommandBody::SuspendSite {
-            site_code: site_code(1),
-            suspended,
-            closed: false,
-        };
         let mut commands = vec![
             CommandBody::PutProgram(extended::program().with_version(2)),
-            suspend(true),
-            suspend(false),
-            CommandBody::PutDevice(PutDevice {
-                site_code: site_code(1),
-                device_id: "pump".parse().unwrap(),
-                public_key: [8; 32],
-                replace: None,
-            }),
+            suspend(1, true, false),
+            suspend(1, false, false),
+            put_device(1, "pump".parse().unwrap(), 8, None),
             register(1, "large", 2),
             block(1, 1),
             rice(1, 5000).or_less().sale(1),
@@ -57,12 +44,7 @@ impl Story {
             value: vec![2],
         };
         let newer = [
-            CommandBody::DeliverStock(DeliverStock {
-                source: SHARD,
-                through: shard.facts().outbox_rows,
-                rows: ledger::outbox_rows(&shard.rows, SHARD, 0, usize::MAX).unwrap(),
-                repairs: Some(1),
-            }),
+            shard.own_delivery(Some(1)),
             CommandBody::AcceptStock(AcceptStock::new(
                 site_key(1),
                 "rice".parse().unwrap(),
@@ -111,22 +93,13 @@ impl Story {
                 record,
                 request_id: request(4),
             },
-            Query::Device {
-                site_code: site_code(1),
-                device_id: device_id(),
-            },
+            device_query(1, device_id()),
             Query::ProgramVersion {
                 program: mask(),
                 version: 1,
             },
         ];
-        Self {
-            commands,
-            outcomes,
-            answers: queries.iter().map(|query| shard.answer(query)).collect(),
-            queries,
-            shard,
-        }
+        Self::asking(queries, shard, commands, outcomes)
     }
 }
 
@@ -148,26 +121,5 @@ fn a_shard_answers_with_each_version_of_a_program_that_it_has_had() {
             Answer::ProgramVersion(expected),
             "version {version}"
         );
-    }
-}
-
-#[test]
-fn what_the_fifth_version_cannot_decode_needs_the_sixth() {
-    let versions: Vec<_> = Story::of_sixth().batches().map(|it| it.since()).collect();
-    let (older, newer) = versions.split_at(versions.len() - 6);
-    assert!(older.iter().all(|it| *it < ClusterVersion::SIXTH));
-    assert_eq!(newer, [ClusterVersion::SIXTH; 6]);
-}
-
-#[test]
-fn a_region_of_more_than_64_bytes_needs_the_sixth() {
-    for (bytes, version) in [(64, ClusterVersion::FIRST), (65, ClusterVersion::SIXTH)] {
-        let mut site = profile(1, "Shop");
-        site.region = Region::new(&"x".repeat(bytes)).unwrap();
-        let batch = Batch {
-            time_ms: NINE_MS,
-            commands: vec![command(CommandBody::PutSites(vec![site]))],
-        };
-        assert_eq!(batch.since(), version);
     }
 }

@@ -1,28 +1,14 @@
 //! Paper sales, corrections, and the counts by day and by shadow rule.
 
-use crate::common::{
-    DAY_MS, MONDAY_MS, NINE_MS, Shard, adopt, correct, draft, error_kind, first_page, mask,
-    record_sale, recorded, review, rule, run_random, sale, sale_request, site_code, slip, void,
-    voided,
-};
 use proptest::collection::vec;
-use quorate_core::limits;
 use quorate_proto::{
-    command::{CommandBody, RecordSlip},
-    outcome::{CommandErrorKind, SlipOutcome, SlipResult},
-    program::{Product, Program, ProgramDraft, RuleState, WindowKind},
-    query::{Answer, PageRequest, Query},
-    ring::RingRange,
-    sale::{DenialReason, SaleKind, SlipRejection, VoidBy, VoidRefusal},
-    stock::OutboxKind,
+    counts::{DayCounts, DayKey, ShadowRow},
+    program::{Product, RuleState},
+    query::PageRequest,
+    sale::{SaleKind, VoidBy},
 };
 
-fn rejected(outcome: SlipOutcome) -> SlipRejection {
-    match outcome.result {
-        SlipResult::Rejected(rejection) => rejection,
-        other => panic!("not rejected: {other:?}"),
-    }
-}
+use crate::common::*;
 
 #[test]
 fn a_slip_counts_once_and_against_later_sales() {
@@ -72,8 +58,8 @@ fn a_slip_that_was_sold_before_its_device_had_the_last_answer_is_rejected() {
         answered_at_ms,
         ..slip(1, 7, 2, sold_ms)
     };
-    let behind = shard.record_slip(answered(Some(NINE_MS - DAY_MS)));
-    assert_eq!(rejected(behind), SlipRejection::ClockBehind);
+    let behind = SlipResult::Rejected(SlipRejection::ClockBehind);
+    shard.assert_slip(answered(Some(NINE_MS - DAY_MS)), behind);
     assert!(
         !SlipRejection::ClockBehind.is_final(),
         "it can be corrected"
@@ -110,9 +96,7 @@ fn a_slip_is_judged_by_the_rule_and_window_at_the_time_of_its_sale() {
 
 #[test]
 fn a_late_slip_that_exceeds_a_later_window_is_flagged() {
-    let mut seven_days = rule("two", MONDAY_MS, 2, 2);
-    seven_days.window = WindowKind::RollingDays(7);
-    let mut shard = Shard::with_rules(&[seven_days]);
+    let mut shard = Shard::with_rules(&[seven_days("two", 2, 2)]);
     shard.now_ms = NINE_MS + 4 * DAY_MS;
     shard.sell(1, 7, 2);
     // Nothing else was bought on its day, but two more units were granted four days later.
@@ -138,9 +122,7 @@ fn every_unit_above_the_ration_is_flagged() {
     let papers = || vec(paper(), 0..6);
     let cases = (papers(), vec(0..3i64, 0..6), papers());
     run_random([(1, 300), (2, 300)], &cases, |(first, pauses, second)| {
-        let mut seven_days = rule("two", MONDAY_MS, LIMIT, LIMIT);
-        seven_days.window = WindowKind::RollingDays(7);
-        let mut shard = Shard::with_rules(&[seven_days]);
+        let mut shard = Shard::with_rules(&[seven_days("two", LIMIT, LIMIT)]);
         shard.now_ms = NINE_MS + 20 * DAY_MS;
         let mut ids = 1..;
         for (day, quantity) in first {
@@ -198,7 +180,7 @@ fn a_slip_that_is_not_recorded_states_the_reason() {
         (slip(1, 7, 2, NINE_MS), SlipRejection::RequestIdConflict),
         (slip(2, 7, 1, NINE_MS), SlipRejection::RequestIdConflict),
     ] {
-        assert_eq!(rejected(shard.record_slip(slip)), reason);
+        shard.assert_slip(slip, SlipResult::Rejected(reason));
     }
     assert_eq!(shard.sales(7), before, "nothing was written");
     let online = shard.record_slip(slip(1, 7, 1, NINE_MS - 5));
@@ -230,10 +212,7 @@ fn a_slip_for_a_denied_sale_is_recorded() {
         (outcome.result, outcome.over_by),
         (SlipResult::OverQuotaRecorded, 1)
     );
-    assert_eq!(
-        shard.record_slip(slip(2, 7, 1, NINE_MS)).result,
-        SlipResult::Duplicate
-    );
+    shard.assert_slip(slip(2, 7, 1, NINE_MS), SlipResult::Duplicate);
 }
 
 #[test]
@@ -250,10 +229,10 @@ fn a_slip_from_a_fast_clock_takes_nothing_from_next_week() {
     shard.apply(review(3, 7, true));
     assert_eq!(shard.check(7, 1).remaining, 2);
     for again in [paper, large] {
-        assert_eq!(shard.record_slip(again).result, SlipResult::Duplicate);
+        shard.assert_slip(again, SlipResult::Duplicate);
     }
-    let other_time = shard.record_slip(slip(2, 7, 2, next_week_ms + 1));
-    assert_eq!(rejected(other_time), SlipRejection::RequestIdConflict);
+    let conflict = SlipResult::Rejected(SlipRejection::RequestIdConflict);
+    shard.assert_slip(slip(2, 7, 2, next_week_ms + 1), conflict);
 }
 
 #[test]
@@ -273,10 +252,7 @@ fn a_large_slip_from_a_fast_clock_still_awaits_confirmation_under_the_next_rule(
 fn a_slip_from_a_fast_clock_is_recorded_once() {
     let mut shard = Shard::new(2, 2);
     let paper = slip(1, 7, 1, NINE_MS + limits::SLIP_AHEAD_MS_MAX);
-    assert_eq!(
-        shard.record_slip(paper.clone()).result,
-        SlipResult::Accepted
-    );
+    shard.assert_slip(paper.clone(), SlipResult::Accepted);
     for (ms, expected) in [
         (0, SlipResult::Duplicate),
         (limits::SLIP_AHEAD_MS_MAX - 1, SlipResult::Duplicate),
@@ -286,7 +262,7 @@ fn a_slip_from_a_fast_clock_is_recorded_once() {
         ),
     ] {
         shard.now_ms = NINE_MS + limits::RETENTION_MS + ms;
-        assert_eq!(shard.record_slip(paper.clone()).result, expected);
+        shard.assert_slip(paper.clone(), expected);
     }
     assert_eq!(shard.facts().totals.slips, 1);
 }
@@ -313,10 +289,7 @@ fn the_order_of_slips_does_not_matter() {
                 first.result,
                 SlipResult::Duplicate | SlipResult::Rejected(_)
             ));
-            assert_eq!(
-                shard.record_slip(paper.clone()).result,
-                SlipResult::Duplicate
-            );
+            shard.assert_slip(paper.clone(), SlipResult::Duplicate);
         }
         let totals = shard.facts().totals;
         ends.push((
@@ -369,17 +342,8 @@ fn sales_are_counted_by_day_for_a_year() {
     shard.batch(vec![sale(1, 7, 2, 1), sale(2, 7, 1, 1), sale(3, 8, 1, 1)]);
     shard.record_slip(slip(4, 7, 1, NINE_MS - DAY_MS));
     shard.void(5, 8, 3);
-    let days = |shard: &Shard, page: PageRequest| {
-        let query = Query::Daily {
-            program: mask(),
-            first_date: 20_200_101,
-            last_date: 20_991_231,
-            page,
-        };
-        match shard.answer(&query) {
-            Answer::Daily(page) => page,
-            other => panic!("not days: {other:?}"),
-        }
+    let days = |shard: &Shard, page| {
+        shard.ask::<Page<(DayKey, DayCounts)>>(&daily(20_200_101, 20_991_231, page))
     };
     let all = days(&shard, first_page(500));
     let dates: Vec<_> = all.rows.iter().map(|(day, _)| day.date).collect();
@@ -420,10 +384,7 @@ fn shadow_rules_are_counted_and_never_enforced() {
     let mut shard = Shard::with_rules(&[rule("two", MONDAY_MS, 2, 9), stricter, looser]);
     assert_eq!(shard.sell(1, 7, 2).denied, None);
     assert_eq!(shard.sell(2, 7, 1).denied, Some(DenialReason::OverLimit));
-    let answer = shard.answer(&Query::Shadow { program: mask() });
-    let Answer::Shadow(rows) = answer else {
-        panic!("not counts: {answer:?}");
-    };
+    let rows: Vec<ShadowRow> = shard.ask(&Query::Shadow { program: mask() });
     let counts = rows.iter().map(|row| {
         let denied = row.counts.would_deny.get(DenialReason::OverLimit);
         (
@@ -439,23 +400,13 @@ fn shadow_rules_are_counted_and_never_enforced() {
 
 #[test]
 fn products_share_the_ration_but_not_the_stock() {
-    let kf = |id: &str| Product {
-        id: id.parse().unwrap(),
-        name: String::new(),
-        unit: None,
-        decimals: None,
-        weight: None,
-        levels: None,
-    };
-    let program = Program::new(ProgramDraft {
+    let kf = |id: &str| Product::new(id.parse().unwrap(), "");
+    let mut shard = Shard::empty();
+    let put = put_program(ProgramDraft {
         products: vec![kf("kf94"), kf("kf80")],
         ..draft(&[rule("r1", MONDAY_MS, 2, 2)], 2)
     });
-    let mut shard = Shard::empty();
-    shard.batch(vec![
-        adopt(RingRange::FULL),
-        CommandBody::PutProgram(program.unwrap()),
-    ]);
+    shard.batch(vec![adopt(RingRange::FULL), put]);
     let with_product = |id, product: &str| {
         let mut sale = sale_request(7, 1, 1);
         sale.goods.product = Some(product.parse().unwrap());
@@ -468,18 +419,11 @@ fn products_share_the_ration_but_not_the_stock() {
         named_or_not.repeated,
         "naming the first product makes no difference"
     );
-    let other = shard.apply(with_product(1, "kf80"));
-    assert_eq!(error_kind(&other), CommandErrorKind::RequestIdConflict);
-    assert_eq!(
-        recorded(shard.apply(with_product(2, "kf80")))
-            .verdict
-            .remaining,
-        0
-    );
+    shard.assert_error(with_product(1, "kf80"), CommandErrorKind::RequestIdConflict);
+    assert_eq!(shard.decide(with_product(2, "kf80")).remaining, 0);
     let product = |seq| shard.outbox_row(seq).unwrap().sale.product.to_string();
     assert_eq!([product(1), product(2)], ["kf94", "kf80"]);
-    assert_eq!(
-        error_kind(&shard.clone().apply(with_product(3, "rice"))),
-        CommandErrorKind::UnknownProduct
-    );
+    shard
+        .clone()
+        .assert_error(with_product(3, "rice"), CommandErrorKind::UnknownProduct);
 }

@@ -1,12 +1,10 @@
 //! After a split, two shards decide exactly as the one would have.
 
-use quorate_core::{checkpoint, codec, keys, ledger};
+use quorate_core::checkpoint;
 use quorate_proto::{
-    command::{Command, CommandBody, DeliverStock, Split},
+    command::Split,
     counts::ShardSummary,
-    ids::{Epoch, RingPosition, ShardId},
-    outcome::{CommandErrorKind, Outcome},
-    ring::RingRange,
+    ids::RingPosition,
     stock::{SiteSale, StockRecord},
 };
 
@@ -30,13 +28,7 @@ fn apply_to(rows: &mut Rows, shard: ShardId, body: CommandBody) -> Outcome {
 /// The whole outbox of a shard.
 fn delivery(rows: &Rows, source: ShardId) -> CommandBody {
     let rows = ledger::outbox_rows(rows, source, 0, 100).unwrap();
-    let through = rows.last().unwrap().seq;
-    CommandBody::DeliverStock(DeliverStock {
-        source,
-        through,
-        rows,
-        repairs: None,
-    })
+    deliver_rows(source, rows.last().unwrap().seq, rows)
 }
 
 #[test]
@@ -118,10 +110,9 @@ fn each_sale_and_void_reaches_its_site_once_in_any_order() {
 
 #[test]
 fn the_size_of_a_shard_is_estimated_well_even_if_one_person_has_many_rows() {
-    let record = |who| keys::citizen(&citizen(who), &mask());
-    let older = (0..300).map(|id| keys::older_sale(&record(0), request(id)));
+    let older = (0..300).map(|id| keys::older_sale(&record_key(0), request(id)));
     let rows: Rows = (0..20_000)
-        .map(record)
+        .map(record_key)
         .chain(older)
         .map(|key| (key, vec![0; 78]))
         .collect();

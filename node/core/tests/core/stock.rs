@@ -1,27 +1,20 @@
 //! The stock of sites: what a site changes by itself, deliveries from other shards, and queries.
 
-use crate::common::{
-    DAY_MS, NINE_MS, Shard, adopt, device_id, error_kind, first_page, mask, profile, request,
-    site_code, site_key, use_version,
-};
-use quorate_core::{
-    codec, keys,
-    ledger::{StockJournal, site_keys, site_state},
-    limits,
-};
+use quorate_core::ledger::{StockJournal, site_keys, site_state};
 use quorate_proto::{
-    command::{CommandBody, DeliverStock, PutDevice, SetClockBack},
-    ids::{ClusterVersion, DeviceId, ProductId, ShardId, SiteKey},
-    outcome::{CommandErrorKind, Outcome, PutDeviceOutcome, StockOutcome},
-    query::{Answer, Page, PageRequest, Query, StockAnswer, TimeRange},
-    ring::{RingRange, even_split},
+    ids::{ProductId, SiteKey},
+    outcome::{PutDeviceOutcome, StockOutcome},
+    query::{StockAnswer, TimeRange},
+    ring::even_split,
     sale::SaleKind,
     site::SiteState,
     stock::{
-        AdjustmentReason, DeliveredRow, OutboxKind, OutboxRow, SiteSale, StockAdjustment,
-        StockChange, StockChangeKind, StockRecord,
+        AdjustmentReason, DeliveredRow, ListedSale, OutboxRow, SiteSale, StockAdjustment,
+        StockChange, StockRecord,
     },
 };
+
+use crate::common::*;
 
 const SOURCE: ShardId = ShardId(9);
 
@@ -41,12 +34,8 @@ fn change(id: u64, at_site: u64, kind: StockChangeKind) -> CommandBody {
     }
 }
 
-fn suspend(at_site: u64, suspended: bool) -> CommandBody {
-    CommandBody::SuspendSite {
-        site_code: site_code(at_site),
-        suspended,
-        closed: false,
-    }
+fn held(id: u64, at_site: u64, product: ProductId, units: u32) -> CommandBody {
+    change(id, at_site, StockChangeKind::Held(product, units))
 }
 
 fn received(id: u64, units: u32) -> CommandBody {
@@ -97,12 +86,12 @@ fn row(seq: u64, at_site: u64, quantity: u32, kind: OutboxKind, sold_at_ms: i64)
 }
 
 fn delivery(through: u64, rows: Vec<DeliveredRow>) -> CommandBody {
-    CommandBody::DeliverStock(DeliverStock {
-        source: SOURCE,
-        through,
-        rows,
-        repairs: None,
-    })
+    deliver_rows(SOURCE, through, rows)
+}
+
+/// Delivers one row, and nothing after it.
+fn deliver(shard: &mut Shard, row: DeliveredRow) {
+    shard.apply(delivery(row.seq, vec![row]));
 }
 
 fn state(shard: &Shard, number: u64) -> SiteState {
@@ -113,24 +102,6 @@ fn state(shard: &Shard, number: u64) -> SiteState {
 /// The stock of the first product at a site.
 fn first_stock(shard: &Shard, number: u64) -> StockRecord {
     state(shard, number).products[0].1
-}
-
-/// Collects all pages of a query.
-fn all_pages<T>(rows_max: u32, read: impl Fn(PageRequest) -> Page<T>) -> Vec<T> {
-    let mut all = Vec::new();
-    let mut request = first_page(rows_max);
-    loop {
-        let page = read(request);
-        assert!(page.rows.len() <= rows_max as usize);
-        all.extend(page.rows);
-        if page.next.is_empty() {
-            return all;
-        }
-        request = PageRequest {
-            after: page.next,
-            rows_max,
-        };
-    }
 }
 
 #[test]
@@ -155,8 +126,8 @@ fn on_hand_is_the_sum_of_all_changes() {
             row(3, 1, 3, OutboxKind::Sold, NINE_MS),
         ],
     ));
-    shard.apply(delivery(4, vec![row(4, 1, 2, OutboxKind::Voided, NINE_MS)]));
-    shard.apply(change(3, 1, StockChangeKind::Held(product(1), 30)));
+    deliver(&mut shard, row(4, 1, 2, OutboxKind::Voided, NINE_MS));
+    shard.apply(held(3, 1, product(1), 30));
     let (after, _) = stock(shard.apply(change(
         4,
         1,
@@ -177,15 +148,13 @@ fn on_hand_is_the_sum_of_all_changes() {
             last_received_ms: Some(NINE_MS),
             last_sold_ms: Some(NINE_MS),
             updated_at_ms: NINE_MS,
-            sold_out_date: None,
-            accepted: None,
-            books: None,
+            ..StockRecord::default()
         }
     );
     assert_eq!(after.unwrap().on_hand(), 240);
 
     // Sold before the goods were entered.
-    shard.apply(delivery(5, vec![row(5, 2, 4, OutboxKind::Sold, NINE_MS)]));
+    deliver(&mut shard, row(5, 2, 4, OutboxKind::Sold, NINE_MS));
     assert_eq!(first_stock(&shard, 2).on_hand(), -4);
 }
 
@@ -200,12 +169,11 @@ fn a_repeated_change_is_applied_once_and_a_reused_request_id_is_refused() {
     assert_eq!(after.unwrap().on_hand(), 260, "the current stock");
     let refused = [
         received(1, 251),
-        change(1, 1, StockChangeKind::Held(product(1), 250)),
+        held(1, 1, product(1), 250),
         change(1, 1, StockChangeKind::Received(product(2), 250)),
     ];
     for command in refused {
-        let outcome = shard.apply(command);
-        assert_eq!(error_kind(&outcome), CommandErrorKind::RequestIdConflict);
+        shard.assert_error(command, CommandErrorKind::RequestIdConflict);
     }
     // Request ids of different sites are independent.
     shard.apply(change(1, 2, StockChangeKind::Received(product(1), 5)));
@@ -221,7 +189,7 @@ fn a_repeated_change_is_applied_once_and_a_reused_request_id_is_refused() {
 fn changes_products_and_devices_of_a_site_are_bounded() {
     let mut shard = shard();
     for id in 0..limits::STOCK_CHANGES_KEPT_MAX as u64 + 10 {
-        shard.apply(change(id, 1, StockChangeKind::Held(product(1), id as u32)));
+        shard.apply(held(id, 1, product(1), id as u32));
     }
     let journal = &shard.rows[&keys::journal(&site_key(1))];
     let journal: StockJournal = codec::decode(journal).unwrap();
@@ -233,28 +201,15 @@ fn changes_products_and_devices_of_a_site_are_bounded() {
     );
 
     for number in 2..=limits::SITE_PRODUCTS_MAX {
-        shard.apply(change(
-            5000 + number as u64,
-            1,
-            StockChangeKind::Held(product(number), 1),
-        ));
+        shard.apply(held(5000 + number as u64, 1, product(number), 1));
     }
     let one_more = StockChangeKind::Held(product(limits::SITE_PRODUCTS_MAX + 1), 1);
-    let outcome = shard.apply(change(6000, 1, one_more));
-    assert_eq!(error_kind(&outcome), CommandErrorKind::TooMany);
+    shard.assert_error(change(6000, 1, one_more), CommandErrorKind::TooMany);
 
-    let device = |number: usize| {
-        CommandBody::PutDevice(PutDevice {
-            site_code: site_code(2),
-            device_id: DeviceId::parse(&format!("till-{number}")).unwrap(),
-            public_key: [1; 32],
-            replace: None,
-        })
-    };
+    let device = |number| put_device(2, till(number), 1, None);
     let devices = (0..limits::SITE_DEVICES_MAX).map(device).collect();
     shard.batch(devices);
-    let outcome = shard.apply(device(limits::SITE_DEVICES_MAX));
-    assert_eq!(error_kind(&outcome), CommandErrorKind::TooMany);
+    shard.assert_error(device(limits::SITE_DEVICES_MAX), CommandErrorKind::TooMany);
     let known = shard.apply(device(3));
     assert_eq!(known, Outcome::PutDevice(PutDeviceOutcome::AlreadyEnrolled));
 }
@@ -262,25 +217,21 @@ fn changes_products_and_devices_of_a_site_are_bounded() {
 #[test]
 fn a_closed_site_stays_closed_until_it_is_opened() {
     let mut shard = shard();
-    let close = CommandBody::SuspendSite {
-        site_code: site_code(1),
-        suspended: true,
-        closed: true,
-    };
-    assert_eq!(stock(shard.apply(suspend(1, true))), (None, false));
+    let close = suspend(1, true, true);
+    assert_eq!(stock(shard.apply(suspend(1, true, false))), (None, false));
     assert_eq!(stock(shard.apply(close.clone())), (None, false));
     assert_eq!(stock(shard.apply(close)), (None, true));
-    shard.apply(CommandBody::PutSites(vec![profile(1, "Renamed")]));
+    shard.apply(put_site(1, "Renamed"));
     assert!(state(&shard, 1).suspended && state(&shard, 1).closed);
-    assert_eq!(stock(shard.apply(suspend(1, false))), (None, false));
+    assert_eq!(stock(shard.apply(suspend(1, false, false))), (None, false));
     assert!(!state(&shard, 1).suspended && !state(&shard, 1).closed);
 }
 
 #[test]
 fn suspension_and_notice_survive_another_import_of_the_site() {
     let mut shard = shard();
-    assert_eq!(stock(shard.apply(suspend(1, true))), (None, false));
-    assert_eq!(stock(shard.apply(suspend(1, true))), (None, true));
+    assert_eq!(stock(shard.apply(suspend(1, true, false))), (None, false));
+    assert_eq!(stock(shard.apply(suspend(1, true, false))), (None, true));
     let notice = StockChangeKind::Notice("tickets from 08:30".to_owned());
     shard.now_ms += 1000;
     assert_eq!(
@@ -290,13 +241,13 @@ fn suspension_and_notice_survive_another_import_of_the_site() {
     assert_eq!(stock(shard.apply(change(1, 1, notice))), (None, true));
     assert_eq!(state(&shard, 1).updated_at_ms, NINE_MS + 1000);
     shard.now_ms += 1000;
-    shard.apply(CommandBody::PutSites(vec![profile(1, "One")]));
+    shard.apply(put_site(1, "One"));
     assert_eq!(
         state(&shard, 1).updated_at_ms,
         NINE_MS + 1000,
         "the same profile"
     );
-    shard.apply(CommandBody::PutSites(vec![profile(1, "Renamed")]));
+    shard.apply(put_site(1, "Renamed"));
     let after = state(&shard, 1);
     assert!(after.suspended);
     assert_eq!(after.notice, "tickets from 08:30");
@@ -304,10 +255,7 @@ fn suspension_and_notice_survive_another_import_of_the_site() {
         (after.profile.name.as_str(), after.updated_at_ms),
         ("Renamed", NINE_MS + 2000)
     );
-    for unknown_site in [
-        change(9, 7, StockChangeKind::Held(product(1), 1)),
-        suspend(7, true),
-    ] {
+    for unknown_site in [held(9, 7, product(1), 1), suspend(7, true, false)] {
         assert_eq!(
             shard.apply(unknown_site),
             Outcome::Stock(StockOutcome::SiteUnknown)
@@ -331,22 +279,16 @@ fn a_repeated_or_overlapping_delivery_applies_each_row_once() {
     shard.apply(delivery(9, vec![sold(3), sold(7)]));
     assert_eq!(first_stock(&shard, 1).sold, 12);
     // Each source has its own sequence numbers.
-    let other = CommandBody::DeliverStock(DeliverStock {
-        source: ShardId(8),
-        through: 1,
-        rows: vec![row(1, 1, 1, OutboxKind::Sold, NINE_MS)],
-        repairs: None,
-    });
-    shard.apply(other);
+    let rows = vec![row(1, 1, 1, OutboxKind::Sold, NINE_MS)];
+    shard.apply(deliver_rows(ShardId(8), 1, rows));
     assert_eq!(first_stock(&shard, 1).sold, 13);
     assert_eq!(shard.audit().watermarks, [(ShardId(8), 1), (SOURCE, 9)]);
 }
 
 #[test]
 fn a_delivery_with_a_site_of_another_shard_is_refused_as_a_whole() {
-    let mut shard = Shard::empty();
     let half = even_split(2)[0];
-    shard.apply(adopt(half));
+    let mut shard = Shard::owning(half);
     let (mine, other): (Vec<u64>, Vec<u64>) =
         (1..50).partition(|number| half.contains(site_key(*number).position()));
     let rows = vec![
@@ -354,23 +296,16 @@ fn a_delivery_with_a_site_of_another_shard_is_refused_as_a_whole() {
         row(2, other[0], 1, OutboxKind::Sold, NINE_MS),
     ];
     let before = shard.rows.clone();
-    let outcome = shard.apply(delivery(2, rows));
-    assert_eq!(error_kind(&outcome), CommandErrorKind::WrongShard);
+    shard.assert_error(delivery(2, rows), CommandErrorKind::WrongShard);
     assert_eq!(shard.rows, before);
 }
 
 /// Units and time of void of a site's sales.
 fn sales(shard: &Shard, from_ms: i64, to_ms: i64, rows_max: u32) -> Vec<(u32, Option<i64>)> {
-    let sales = all_pages(rows_max, |page| {
-        let query = Query::SiteSales {
-            site_code: site_code(1),
-            sold: TimeRange { from_ms, to_ms },
-            page,
-        };
-        match shard.answer(&query) {
-            Answer::SiteSales(page) => page,
-            other => panic!("not sales: {other:?}"),
-        }
+    let sales = shard.all_pages::<ListedSale>(rows_max, |page| Query::SiteSales {
+        site_code: site_code(1),
+        sold: TimeRange { from_ms, to_ms },
+        page,
     });
     let sales = sales.into_iter();
     sales
@@ -384,10 +319,7 @@ fn the_sales_of_a_site_are_listed_for_two_days() {
     let sold = |seq: u64, at_ms| row(seq, 1, seq as u32, OutboxKind::Sold, at_ms);
     let rows = (1..=9).map(|seq| sold(seq, NINE_MS + 1000 * seq as i64));
     shard.apply(delivery(9, rows.collect()));
-    shard.apply(delivery(
-        10,
-        vec![row(10, 2, 77, OutboxKind::Sold, NINE_MS)],
-    ));
+    deliver(&mut shard, row(10, 2, 77, OutboxKind::Sold, NINE_MS));
     let all: Vec<(u32, Option<i64>)> = (1..=9).map(|units| (units, None)).collect();
     for rows_max in [1, 2, 4, 500] {
         assert_eq!(sales(&shard, NINE_MS, NINE_MS + DAY_MS, rows_max), all);
@@ -406,10 +338,10 @@ fn the_sales_of_a_site_are_listed_for_two_days() {
     shard.now_ms += 3 * DAY_MS;
     shard.apply(delivery(12, vec![sold(12, shard.now_ms)]));
     assert_eq!(sales(&shard, 0, i64::MAX, 500), [(12, None)]);
-    shard.apply(delivery(
-        13,
-        vec![row(13, 1, 5, OutboxKind::Voided, NINE_MS + 5000)],
-    ));
+    deliver(
+        &mut shard,
+        row(13, 1, 5, OutboxKind::Voided, NINE_MS + 5000),
+    );
     assert_eq!(sales(&shard, 0, i64::MAX, 500), [(12, None)]);
     assert_eq!(first_stock(&shard, 1).voided, 9);
     // A paper sale that is reported later than that is counted but not listed.
@@ -439,26 +371,14 @@ fn paper_sales_over_the_ration_are_listed_for_twice_the_retention_time() {
         ],
     ));
     let listed = |shard: &Shard, from_ms: i64, rows_max: u32| {
-        let sales = all_pages(rows_max, |page| {
-            let sold = TimeRange {
-                from_ms,
-                to_ms: i64::MAX,
-            };
-            match shard.answer(&Query::OverQuota { sold, page }) {
-                Answer::OverQuota(page) => page,
-                other => panic!("not sales: {other:?}"),
-            }
-        });
-        let sales = sales.into_iter();
-        let mut sales: Vec<_> = sales
-            .map(|(site, listed)| {
-                (
-                    site.unwrap().name,
-                    listed.sale.quantity,
-                    listed.sale.over_by,
-                )
-            })
-            .collect();
+        let sold = TimeRange {
+            from_ms,
+            ..ALL_TIME
+        };
+        let outline = |(site, ListedSale { sale, .. }): ReportRow| {
+            (site.unwrap().name, sale.quantity, sale.over_by)
+        };
+        let mut sales = Vec::from_iter(shard.over_quota(sold, rows_max).into_iter().map(outline));
         sales.sort();
         sales
     };
@@ -468,23 +388,13 @@ fn paper_sales_over_the_ration_are_listed_for_twice_the_retention_time() {
         assert_eq!(listed(&shard, 0, rows_max), [one(1), one(3), two(2)]);
     }
     assert_eq!(listed(&shard, NINE_MS, 1), [one(3)]);
-    let site = shard.answer(&Query::Stock {
-        site_code: site_code(1),
-    });
-    let Answer::Stock(StockAnswer {
-        site: Some(site),
-        now_ms,
-    }) = site
-    else {
-        panic!("no site");
-    };
-    assert_eq!((site.products[0].1.sold, now_ms), (8, NINE_MS));
+    let site_code = site_code(1);
+    let StockAnswer { site, now_ms } = shard.ask(&Query::Stock { site_code });
+    assert_eq!((site.unwrap().products[0].1.sold, now_ms), (8, NINE_MS));
 
     shard.now_ms += limits::DELETION_MS - 5 * DAY_MS;
-    shard.apply(delivery(
-        5,
-        vec![row(5, 1, 5, OutboxKind::Sold, shard.now_ms)],
-    ));
+    let today = row(5, 1, 5, OutboxKind::Sold, shard.now_ms);
+    deliver(&mut shard, today);
     assert_eq!(
         listed(&shard, 0, 500),
         [one(3), two(2)],
@@ -547,10 +457,7 @@ fn changes_stay_in_order_when_the_clock_is_set_back() {
     shard.now_ms = NINE_MS + 8 * DAY_MS;
     stock(shard.apply(received(1, 10)));
     shard.now_ms = NINE_MS;
-    shard.apply(CommandBody::SetClockBack(SetClockBack {
-        operator: "operator".to_owned(),
-        reason: "wrong clock".to_owned(),
-    }));
+    shard.apply(set_back("operator", "wrong clock"));
     stock(shard.apply(received(2, 10)));
     let (known, repeated) = stock(shard.apply(received(2, 10)));
     assert!(repeated);
@@ -560,7 +467,7 @@ fn changes_stay_in_order_when_the_clock_is_set_back() {
 #[test]
 fn held_units_change_once_and_stay_in_their_bounds() {
     let mut shard = Shard::new(2, 2);
-    shard.apply(CommandBody::PutSites(vec![profile(1, "Sample")]));
+    shard.apply(put_site(1, "Sample"));
     let most = limits::STOCK_QUANTITY_MAX;
     for (id, delta, held) in [
         (1, 10, 10),

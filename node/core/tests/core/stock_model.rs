@@ -5,28 +5,22 @@
 
 use std::collections::BTreeMap;
 
-use crate::common::{
-    self, MONDAY_MS, NINE_MS, Rows, adopt, citizen, command, mask, profile, program, recorded,
-    request, rule, runner, sale, site_code, site_key, slip, void, voided,
-};
 use proptest::{
     collection::vec,
     prelude::{Just, Strategy, any, prop_oneof},
     test_runner::TestCaseError,
 };
-use quorate_core::{
-    checkpoint, keys,
-    ledger::{self, ShardFacts},
-    limits,
-};
+use quorate_core::{checkpoint, ledger::ShardMeta};
 use quorate_proto::{
-    command::{CommandBody, DeliverStock},
+    command::DeliverStock,
     counts::StockAudit,
-    ids::{ProductId, RingPosition, ShardId, SiteCode, SiteKey},
-    outcome::{Outcome, SlipResult},
+    ids::{ProductId, RingPosition, SiteCode, SiteKey},
+    outcome::SlipOutcome,
     ring::even_split,
-    stock::{DeliveredRow, StockChange, StockChangeKind},
+    stock::DeliveredRow,
 };
+
+use crate::common::{self, *};
 
 pub(crate) const SHARDS: u32 = 3;
 pub(crate) const SITES: u64 = 4;
@@ -142,12 +136,12 @@ impl World {
         for (shard, range) in (1..).zip(even_split(SHARDS)) {
             world.apply(shard, adopt(range));
             let rules = [rule("r1", MONDAY_MS, 4, 2)];
-            world.apply(shard, CommandBody::PutProgram(program(&rules, 1)));
+            world.apply(shard, put_rules(&rules, 1));
         }
         world.now_ms = NINE_MS;
         // The last site is never imported: its stock is kept all the same.
         for number in 1..SITES {
-            let put = CommandBody::PutSites(vec![profile(number, "Pharmacy")]);
+            let put = put_site(number, "Pharmacy");
             world.apply(shard_of_site(&site_code(number)), put);
         }
         world
@@ -158,7 +152,7 @@ impl World {
         common::apply(rows, ShardId(shard), self.now_ms, vec![command(body)]).remove(0)
     }
 
-    fn facts(&self, shard: u32) -> ShardFacts {
+    fn facts(&self, shard: u32) -> ShardMeta {
         ledger::facts(&self.shards[&shard], ShardId(shard)).unwrap()
     }
 
@@ -211,9 +205,7 @@ impl World {
                 let mut slip = slip(id, who, quantity, self.now_ms - age_min * 60_000);
                 slip.sale.site = common::site(site);
                 let outcome = self.apply(shard_of_citizen(who), CommandBody::RecordSlip(slip));
-                let Outcome::Slip(slip) = outcome else {
-                    panic!("not the outcome of a slip: {outcome:?}");
-                };
+                let slip = SlipOutcome::try_from(outcome).unwrap();
                 assert!(!matches!(slip.result, SlipResult::Rejected(_)), "{slip:?}");
                 self.add_sale(id, who, site, quantity);
             }
@@ -231,17 +223,8 @@ impl World {
                 }
             }
             Action::Receive { site, quantity } => {
-                let code = site_code(site);
-                let change = CommandBody::ChangeStock {
-                    site_code: code,
-                    change: StockChange {
-                        request_id: request(self.id()),
-                        kind: StockChangeKind::Received(product(), quantity),
-                        at_ms: 0,
-                        device_id: None,
-                    },
-                };
-                self.apply(shard_of_site(&code), change);
+                let change = receive_at(self.id(), site, product(), quantity);
+                self.apply(shard_of_site(&site_code(site)), change);
                 *self.received.entry(site).or_default() += i64::from(quantity);
             }
             Action::Send {

@@ -1,14 +1,6 @@
 //! Samples of one cluster version: a story that uses every new field, with all that it logs, answers and stores.
 
-use quorate_core::codec;
-use quorate_proto::{
-    command::{Batch, CommandBody},
-    encoding,
-    outcome::Outcome,
-    query::{Answer, Query},
-};
-
-use crate::common::{NINE_MS, Shard, citizen, command, mask};
+use crate::{common::*, samples};
 
 pub(crate) struct Story {
     pub(crate) commands: Vec<CommandBody>,
@@ -19,38 +11,35 @@ pub(crate) struct Story {
 }
 
 impl Story {
+    /// Ends a story with these queries. The shard has decided the commands already.
+    pub(crate) fn asking(
+        queries: Vec<Query>,
+        shard: Shard,
+        commands: Vec<CommandBody>,
+        outcomes: Vec<Outcome>,
+    ) -> Self {
+        Self {
+            commands,
+            outcomes,
+            answers: queries.iter().map(|query| shard.answer(query)).collect(),
+            queries,
+            shard,
+        }
+    }
+
     /// With the rows of the shard, now and after the sales were erased.
     pub(crate) fn encoded(mut self) -> Vec<(&'static str, Vec<u8>)> {
-        let mut values = Vec::new();
-        values.extend(self.batches().map(|it| ("batch", codec::encode(&it))));
-        values.extend(
-            self.outcomes
-                .iter()
-                .map(|it| ("outcome", encoding::encode(it))),
-        );
-        values.extend(
-            self.queries
-                .iter()
-                .map(|it| ("query", encoding::encode(it))),
-        );
-        values.extend(
-            self.answers
-                .iter()
-                .map(|it| ("answer", encoding::encode(it))),
-        );
+        let batch = |body| ("batch", codec::encode(&batch_of(NINE_MS, body)));
+        let mut values: Vec<_> = self.commands.into_iter().map(batch).collect();
+        values.extend(samples::sent("outcome", &self.outcomes));
+        values.extend(samples::sent("query", &self.queries));
+        values.extend(samples::sent("answer", &self.answers));
         for (key, value) in self.shard.rows.clone() {
             values.extend([("key", key), ("value", value)]);
         }
         self.shard.pass_days(90);
-        let record = &self.shard.rows[&quorate_core::keys::citizen(&citizen(1), &mask())];
+        let record = &self.shard.rows[&record_key(1)];
         values.push(("citizen-with-totals", record.clone()));
         values
-    }
-
-    pub(crate) fn batches(&self) -> impl Iterator<Item = Batch> {
-        self.commands.iter().map(|body| Batch {
-            time_ms: NINE_MS,
-            commands: vec![command(body.clone())],
-        })
     }
 }

@@ -1,19 +1,8 @@
 //! Slips with more units than one sale may have: they count once an operator has confirmed them.
 
-use crate::common::{
-    NINE_MS, Shard, adopt, correct, correction, error_kind, first_page, recorded, request, review,
-    sale, site_code, slip, use_version, voided,
-};
-use quorate_core::limits;
-use quorate_proto::{
-    command::CommandBody,
-    ids::ClusterVersion,
-    outcome::{CommandErrorKind, Outcome, SlipOutcome, SlipResult},
-    query::{Answer, PageRequest, Query, TimeRange},
-    ring::even_split,
-    sale::{Confirmation, SlipRejection, VoidRefusal},
-    stock::{ListedSale, OutboxKind},
-};
+use quorate_proto::{outcome::SlipOutcome, sale::Confirmation, stock::ListedSale};
+
+use crate::common::*;
 
 /// More than anybody sells.
 const INVENTED: u32 = 4_000_000_000;
@@ -21,37 +10,17 @@ const INVENTED: u32 = 4_000_000_000;
 const NOT_CONFIRMED: SlipResult = SlipResult::Rejected(SlipRejection::NotConfirmed);
 
 fn reviewed(shard: &mut Shard, slip_id: u64, confirmed: bool) -> SlipOutcome {
-    match shard.apply(review(slip_id, 7, confirmed)) {
-        Outcome::Slip(outcome) => outcome,
-        other => panic!("not the outcome of a slip: {other:?}"),
-    }
+    shard.outcome(review(slip_id, 7, confirmed))
 }
 
 /// The report of sales beyond the ration, with one row on a page.
 fn reported(shard: &Shard) -> Vec<ListedSale> {
-    let mut page = first_page(1);
-    let mut sales = Vec::new();
-    loop {
-        let sold = TimeRange {
-            from_ms: 0,
-            to_ms: i64::MAX,
-        };
-        let answer = shard.answer(&Query::OverQuota { sold, page });
-        let Answer::OverQuota(found) = answer else {
-            panic!("not sales: {answer:?}");
-        };
-        sales.extend(found.rows.into_iter().map(|(site, sale)| {
-            assert_eq!(site.unwrap().code, site_code(1));
-            sale
-        }));
-        if found.next.is_empty() {
-            return sales;
-        }
-        page = PageRequest {
-            after: found.next,
-            rows_max: 1,
-        };
-    }
+    let at_first_site = |(site, sale): ReportRow| {
+        assert_eq!(site.unwrap().code, site_code(1));
+        sale
+    };
+    let rows = shard.over_quota(ALL_TIME, 1);
+    rows.into_iter().map(at_first_site).collect()
 }
 
 #[test]
@@ -93,10 +62,7 @@ fn a_confirmed_slip_counts_once_from_then_on() {
     assert_eq!((outcome.over_by, outcome.remaining), (1, 0));
     let again = reviewed(&mut shard, 1, true);
     assert_eq!((again.result, again.over_by), (SlipResult::Duplicate, 1));
-    assert_eq!(
-        shard.record_slip(paper.clone()).result,
-        SlipResult::Duplicate
-    );
+    shard.assert_slip(paper.clone(), SlipResult::Duplicate);
 
     let sold = shard.outbox_row(2).unwrap();
     assert_eq!(
@@ -113,8 +79,7 @@ fn a_confirmed_slip_counts_once_from_then_on() {
     assert_eq!(reported(&shard), []);
 
     // A confirmation by mistake is corrected like any other sale.
-    let rejected = shard.apply(review(1, 7, false));
-    assert_eq!(error_kind(&rejected), CommandErrorKind::UnknownSlip);
+    shard.assert_error(review(1, 7, false), CommandErrorKind::UnknownSlip);
     assert_eq!(voided(shard.apply(correct(3, 7, 1))).refused, None);
     assert_eq!(shard.check(7, 1).remaining, 2);
 }
@@ -126,7 +91,7 @@ fn a_rejected_slip_never_counts_unless_it_is_confirmed_after_all() {
     shard.record_slip(paper.clone());
     assert_eq!(reviewed(&mut shard, 1, false).result, NOT_CONFIRMED);
     assert_eq!(reviewed(&mut shard, 1, false).result, NOT_CONFIRMED);
-    assert_eq!(shard.record_slip(paper.clone()).result, NOT_CONFIRMED);
+    shard.assert_slip(paper.clone(), NOT_CONFIRMED);
     assert_eq!(shard.check(7, 1).remaining, 2);
     assert_eq!(reported(&shard), []);
     assert!(shard.sales(7)[0].voided_at_ms().is_some());
@@ -145,8 +110,7 @@ fn only_a_slip_that_awaits_confirmation_can_be_reviewed() {
     shard.sell(1, 7, 1);
     let before = shard.sales(7);
     for (id, confirmed) in [(1, false), (2, true), (2, false)] {
-        let outcome = shard.apply(review(id, 7, confirmed));
-        assert_eq!(error_kind(&outcome), CommandErrorKind::UnknownSlip);
+        shard.assert_error(review(id, 7, confirmed), CommandErrorKind::UnknownSlip);
     }
     assert_eq!(shard.sales(7), before);
 
@@ -155,8 +119,7 @@ fn only_a_slip_that_awaits_confirmation_can_be_reviewed() {
     let undone = shard.void(4, 7, 3);
     assert_eq!(undone.refused, Some(VoidRefusal::SaleNotFound));
     shard.now_ms += limits::RETENTION_MS;
-    let late = shard.apply(review(3, 7, true));
-    assert_eq!(error_kind(&late), CommandErrorKind::UnknownSlip);
+    shard.assert_error(review(3, 7, true), CommandErrorKind::UnknownSlip);
     assert_eq!((shard.sales(7), reported(&shard)), (vec![], vec![]));
 }
 
@@ -175,12 +138,8 @@ fn before_the_first_rule_the_largest_sale_of_any_rule_decides() {
 fn a_slip_that_was_sold_online_since_counts_once() {
     let mut shard = Shard::new(2, 2);
     shard.record_slip(slip(1, 7, 3, NINE_MS - 1));
-    let larger = [
-        crate::common::rule("r1", crate::common::MONDAY_MS, 2, 2),
-        crate::common::rule("r2", NINE_MS, 5, 5),
-    ];
-    let program = crate::common::program(&larger, 2);
-    shard.apply(CommandBody::PutProgram(program));
+    let larger = [rule("r1", MONDAY_MS, 2, 2), rule("r2", NINE_MS, 5, 5)];
+    shard.apply(put_rules(&larger, 2));
     let online = recorded(shard.apply(sale(1, 7, 3, 1)));
     assert_eq!(online.verdict.denied, None);
     assert_eq!(reviewed(&mut shard, 1, true).result, SlipResult::Duplicate);
@@ -190,16 +149,6 @@ fn a_slip_that_was_sold_online_since_counts_once() {
 
 #[test]
 fn a_slip_that_awaits_confirmation_belongs_to_the_shard_of_its_person() {
-    let mut shard = Shard::empty();
-    let [first, second] = even_split(2)[..] else {
-        panic!("not two halves");
-    };
-    let position = crate::common::citizen(7).position();
-    let foreign = match first.contains(position) {
-        true => second,
-        false => first,
-    };
-    shard.apply(adopt(foreign));
-    let outcome = shard.apply(review(1, 7, true));
-    assert_eq!(error_kind(&outcome), CommandErrorKind::WrongShard);
+    let mut shard = Shard::not_owning(citizen(7).position());
+    shard.assert_error(review(1, 7, true), CommandErrorKind::WrongShard);
 }

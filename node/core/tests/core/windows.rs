@@ -2,10 +2,6 @@
 //! citizen, and times at the edges of days. The model shares no code with the ledger: it counts sales day by day, and
 //! tries every midnight and every rule to find the next possible sale.
 
-use crate::common::{
-    CLAIMS, DAY_MS, MONDAY_MS, Shard, also_by, error_kind, recorded, request, rule, run_random,
-    sale,
-};
 use jiff::{ToSpan as _, civil::Date};
 use proptest::{
     collection::vec,
@@ -13,11 +9,11 @@ use proptest::{
     prelude::{Just, Strategy, prop_oneof},
 };
 use quorate_proto::{
-    ids::ClusterVersion,
-    outcome::CommandErrorKind,
-    program::{Digits, Rotation, RotationDigit, Rule, RuleState, WindowKind},
-    sale::{DenialReason, Verdict},
+    program::{Digits, Rotation, RotationDigit, RuleState, WindowKind},
+    sale::Verdict,
 };
+
+use crate::common::*;
 
 /// The last digit of the citizen's ID.
 const DIGIT: u8 = 7;
@@ -99,14 +95,6 @@ fn pause() -> impl Strategy<Value = Pause> {
         3 => (0..9i64, -1..=1i64).prop_map(|(days, ms)| Pause::Midnight { days, ms }),
         1 => (9..33i64, -1..=1i64).prop_map(|(days, ms)| Pause::Midnight { days, ms }),
     ]
-}
-
-fn day_of(at_ms: i64) -> i64 {
-    (at_ms - MONDAY_MS).div_euclid(DAY_MS)
-}
-
-fn midnight(day: i64) -> i64 {
-    MONDAY_MS + day * DAY_MS
 }
 
 fn date_of(day: i64) -> Date {
@@ -340,8 +328,10 @@ fn run(plans: &[Plan], sales: &[(Pause, u32)]) {
         let at_ms = shard.now_ms;
         let (decision, before) = (model.decide(*quantity, at_ms), model.remaining(at_ms));
         if decision == Decision::TooLarge {
-            let outcome = shard.apply(sale(id, 1, *quantity, 1));
-            assert_eq!(error_kind(&outcome), CommandErrorKind::QuantityTooLarge);
+            shard.assert_error(
+                sale(id, 1, *quantity, 1),
+                CommandErrorKind::QuantityTooLarge,
+            );
             continue;
         }
         let check = shard.check(1, *quantity);

@@ -18,7 +18,7 @@ use std::fs::{self, File};
 use std::path::{Path, PathBuf};
 
 use prost::Message;
-use quorate_core::ledger::ShardFacts;
+use quorate_core::ledger::ShardMeta;
 use quorate_core::{codec, keys};
 use quorate_proto::cluster::ClusterView;
 use quorate_proto::encoding::DecodeError;
@@ -146,7 +146,7 @@ impl OldDisk {
     }
 
     /// The facts of a shard; the default for the system shard.
-    pub(super) fn facts(&self, id: ShardId) -> Result<ShardFacts, MigrateError> {
+    pub(super) fn facts(&self, id: ShardId) -> Result<ShardMeta, MigrateError> {
         Ok(self
             .convert(&keys::facts(id), shard::facts)?
             .unwrap_or_default())

@@ -1,6 +1,6 @@
 //! Converts what a shard stores about itself, and the cluster view.
 
-use quorate_core::ledger::ShardFacts;
+use quorate_core::ledger::ShardMeta;
 use quorate_proto::cluster::{ClusterView, NodeInfo, ShardInfo};
 use quorate_proto::counts::{DayCounts, ShadowCounts, ShardTotals};
 use quorate_proto::encoding::DecodeError;
@@ -10,8 +10,8 @@ use quorate_proto::version::SupportedVersions;
 use super::fields::{self, each, valid};
 use super::{program, stored};
 
-pub(super) fn facts(old: stored::ShardFacts) -> Result<ShardFacts, DecodeError> {
-    Ok(ShardFacts {
+pub(super) fn facts(old: stored::ShardFacts) -> Result<ShardMeta, DecodeError> {
+    Ok(ShardMeta {
         range: fields::range(old.range_first, old.range_last, old.epoch)?,
         epoch: Epoch(old.epoch),
         clock_ms: old.clock_ms,
@@ -22,7 +22,7 @@ pub(super) fn facts(old: stored::ShardFacts) -> Result<ShardFacts, DecodeError> 
         outbox_trim_since_ms: old.outbox_trim_since_ms,
         totals: totals(valid("totals", old.totals)?)?,
         version: ClusterVersion::FIRST,
-        ..ShardFacts::default()
+        ..ShardMeta::default()
     })
 }
 
@@ -93,22 +93,19 @@ pub(super) fn view(old: stored::ClusterView) -> Result<ClusterView, DecodeError>
 }
 
 fn placement(old: stored::ShardRecord) -> Result<ShardInfo, DecodeError> {
-    let replicas = old.replicas.iter();
+    let range = fields::range(old.range_first, old.range_last, old.epoch)?;
+    let replicas = old
+        .replicas
+        .iter()
+        .map(|old| (ReplicaId(old.replica), NodeId(old.node)));
     Ok(ShardInfo {
-        shard: ShardId(old.shard),
-        range: fields::range(old.range_first, old.range_last, old.epoch)?,
-        epoch: Epoch(old.epoch),
-        replicas: replicas
-            .map(|it| (ReplicaId(it.replica), NodeId(it.node)))
-            .collect(),
         next_replica_id: ReplicaId(old.next_replica_id),
         forming: (old.forming_replica != 0).then_some(ReplicaId(old.forming_replica)),
-        refilling: Vec::new(),
-        joining: None,
-        splitting: None,
-        chosen_leader: None,
-        pinned_leader: None,
-        leaving: None,
-        repair: None,
+        ..ShardInfo::new(
+            ShardId(old.shard),
+            range,
+            Epoch(old.epoch),
+            replicas.collect(),
+        )
     })
 }

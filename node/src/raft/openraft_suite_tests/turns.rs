@@ -32,7 +32,7 @@ async fn a_long_backlog_is_applied_in_turns() {
         let entry = Entry {
             log_id: LogId::new(LeaderId { term, node_id }, index),
             payload: Payload::Normal(Proposal {
-                version: ClusterVersion::SIXTH,
+                version: ClusterVersion::EIGHTH,
                 body: body.clone().into(),
             }),
         };

@@ -4,13 +4,11 @@ use std::sync::Arc;
 
 use futures_util::stream::BoxStream;
 use futures_util::{FutureExt as _, StreamExt as _};
-use quorate_core::{codec, keys::StateKind, ledger::ShardFacts};
 use quorate_link::env::Env;
 use quorate_proto::internal::SnapshotFrame;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 
-use super::checksum;
 use super::rows::point_of;
 use super::sender::send_rows;
 use super::throttle::{Progress, SnapshotThrottle};
@@ -23,7 +21,6 @@ use crate::storage::{ReadView, StorageError};
 pub(crate) fn copy_rows(
     state: &ReplicaState,
     log_index: u64,
-    standalone: bool,
     throttle: &Arc<SnapshotThrottle>,
     env: &Env,
 ) -> Result<BoxStream<'static, SnapshotFrame>, StorageError> {
@@ -46,15 +43,7 @@ pub(crate) fn copy_rows(
     let (taken, copy) = mpsc::channel(1);
     let timer = env.clone();
     env.spawn("backup", async move {
-        let mut throttled = throttled
-            .map(|frame| {
-                if standalone {
-                    without_erasure(frame)
-                } else {
-                    frame
-                }
-            })
-            .boxed();
+        let mut throttled = throttled.boxed();
         while let Some(frame) = throttled.next().await {
             let sent = timer.timeout(limits::SNAPSHOT_SILENCE_MAX, taken.send(frame));
             if !matches!(sent.await, Ok(Ok(()))) {
@@ -63,18 +52,4 @@ pub(crate) fn copy_rows(
         }
     });
     Ok(ReceiverStream::new(copy).boxed())
-}
-
-/// Leaves the state of erasure out of the shard's facts. A restore discards it, and release 0.2.0 cannot decode it.
-fn without_erasure(mut frame: SnapshotFrame) -> SnapshotFrame {
-    let mut rows = frame.rows.iter_mut();
-    // Damaged facts pass unchanged, and the client reports them.
-    if let Some(row) = rows.find(|row| matches!(StateKind::of(&row.key), Some(StateKind::Facts)))
-        && let Ok(mut facts) = codec::decode::<ShardFacts>(&row.value)
-    {
-        facts.erasure = None;
-        row.value = codec::encode(&facts).into();
-        frame.checksum = checksum(&frame.rows);
-    }
-    frame
 }

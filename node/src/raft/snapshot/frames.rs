@@ -3,7 +3,7 @@
 //! Invariants: rows are accepted only from frames with a matching checksum; keys ascend over the whole snapshot and
 //! belong to the group; the last frame contains the number of rows.
 
-use quorate_core::ledger::ShardFacts;
+use quorate_core::ledger::ShardMeta;
 use quorate_core::{codec, keys};
 use quorate_proto::encoding::DecodeError;
 use quorate_proto::ids::{Epoch, ReplicaId, ShardId};
@@ -184,7 +184,7 @@ impl RowCheck {
             _ => Range::Same,
         };
         if key == keys::facts(self.group) && self.group != ShardId::SYSTEM {
-            let facts: ShardFacts = codec::decode(value)?;
+            let facts: ShardMeta = codec::decode(value)?;
             let named: Vec<ShardId> = facts.predecessors().collect();
             let is_named = |shard| named.contains(shard);
             if !self.predecessors.iter().all(is_named) || named.last() >= Some(&self.group) {

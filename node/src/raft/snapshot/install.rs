@@ -3,7 +3,6 @@
 //! Installing is crash-safe: a synced marker is written first, and an interrupted installation is finished before the
 //! group is opened again.
 
-use std::fmt;
 use std::io;
 use std::sync::Arc;
 
@@ -51,6 +50,8 @@ pub(crate) struct SnapshotSpool {
 }
 
 /// The tables of a completely received snapshot. Removed on drop, unless the snapshot was installed.
+#[derive(derive_more::Debug)]
+#[debug("SpooledSnapshot({tables:?})")]
 pub(crate) struct SpooledSnapshot {
     engine: Arc<dyn Engine>,
     tables: Vec<String>,
@@ -132,12 +133,6 @@ impl SnapshotSpool {
 impl Drop for SnapshotSpool {
     fn drop(&mut self) {
         remove_tables(&*self.engine, &self.tables);
-    }
-}
-
-impl fmt::Debug for SpooledSnapshot {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "SpooledSnapshot({:?})", self.tables)
     }
 }
 

@@ -23,7 +23,7 @@ use futures_util::future::{BoxFuture, select_all};
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use quorate_core::CoreError;
-use quorate_core::ledger::{self, ShardFacts};
+use quorate_core::ledger::{self, ShardMeta};
 use quorate_proto::command::{Command, CommandBody, DeliverStock};
 use quorate_proto::encoding;
 use quorate_proto::ids::{Epoch, NodeId, ShardId, SiteKey};
@@ -227,7 +227,7 @@ impl OutboxRelay {
         &self,
         map: &ShardMap,
         mut view: watch::Receiver<Option<Arc<ShardMap>>>,
-        facts: &ShardFacts,
+        facts: &ShardMeta,
     ) -> Result<Ended, CoreError> {
         let env = &self.replicas.system.env;
         let mut leadership = self.group.leadership();
@@ -336,12 +336,8 @@ impl OutboxRelay {
     }
 
     /// `None` if a snapshot from a new leader is being installed.
-    fn facts(&self) -> Result<Option<ShardFacts>, CoreError> {
-        let facts = self
-            .group
-            .state()
-            .read(|state, _| ledger::facts(state, self.group.shard()));
-        facts.transpose()
+    fn facts(&self) -> Result<Option<ShardMeta>, CoreError> {
+        self.group.facts().transpose()
     }
 
     /// Whether most nodes of any data shard have stopped answering this one. Its repair would need acknowledged rows again.
@@ -391,7 +387,7 @@ impl OutboxRelay {
         &self,
         epoch: Option<Epoch>,
         mut next: NextDelivery,
-        facts: &ShardFacts,
+        facts: &ShardMeta,
     ) -> Event {
         let (target, through) = (next.target, next.through);
         next.through = facts.delivered_seq(through);
@@ -417,7 +413,7 @@ impl OutboxRelay {
         info: &ShardInfo,
         epoch: Epoch,
         next: NextDelivery,
-        facts: &ShardFacts,
+        facts: &ShardMeta,
     ) -> bool {
         let Some(node) = self.leader_of(info, next.failures) else {
             return false;

@@ -1,17 +1,15 @@
 //! What a certificate says about itself.
 
-use data_encoding::{BASE64, HEXLOWER};
+use data_encoding::HEXLOWER;
+use pem::{EncodeConfig, LineEnding, Pem};
 use rustls::pki_types::{CertificateDer, pem::PemObject as _};
 use x509_parser::{certificate::X509Certificate, parse_x509_certificate};
 
 use crate::{
-    identity::{IdentityError, Role, identity_of, role_of},
-    integration::{Integration, integration_of},
+    identity::{Identity, IdentityError, Role, identity_of, role_of},
+    integration::Integration,
     tls::{TlsError, without_bom},
 };
-
-/// Characters in a line of PEM (RFC 7468).
-const PEM_LINE_BYTES: usize = 64;
 
 /// Precedes the ids of revocations in the subject.
 pub(super) const ISSUED_AFTER: &str = "issued after ";
@@ -77,7 +75,9 @@ impl Certificate {
     /// # Errors
     /// It names none there.
     pub fn integration(&self, cluster_id: &str) -> Result<Integration, IdentityError> {
-        integration_of(&self.der, cluster_id)
+        Identity::read(&self.der)?
+            .integration_in(cluster_id)
+            .cloned()
     }
 
     /// Whether it may sign other certificates.
@@ -130,7 +130,6 @@ impl Certificate {
 }
 
 pub(super) fn to_pem(label: &str, der: &[u8]) -> String {
-    let lines = der.chunks(PEM_LINE_BYTES / 4 * 3);
-    let lines: String = lines.map(|line| BASE64.encode(line) + "\n").collect();
-    format!("-----BEGIN {label}-----\n{lines}-----END {label}-----\n")
+    let config = EncodeConfig::new().set_line_ending(LineEnding::LF);
+    pem::encode_config(&Pem::new(label, der), config)
 }

@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 
 use rcgen::SubjectPublicKeyInfo;
 use rustls::pki_types::{CertificateDer, pem::PemObject as _};
-use x509_parser::parse_x509_certificate;
 
-use super::{CertificateAuthority, CertificateError, History, VALID_FOR_DEVELOPMENT};
+use super::{Certificate, CertificateAuthority, CertificateError, History, VALID_FOR_DEVELOPMENT};
 use crate::{
     identity::{Role, operator_without_roles},
     operator::{Operator, OperatorRole},
@@ -48,22 +47,16 @@ pub fn with_roles(
     ca_pem: &str,
     ca_key_pem: &str,
 ) -> Result<Reissued, ReissueError> {
-    let der = CertificateDer::from_pem_slice(old_pem).map_err(|_| ReissueError::NotNeeded)?;
-    let (cluster_id, name) = operator_without_roles(&der).ok_or(ReissueError::NotNeeded)?;
-    let (_, old) = parse_x509_certificate(&der).map_err(|_| ReissueError::NotNeeded)?;
+    let certificate = Certificate::from_pem(old_pem).map_err(|_| ReissueError::NotNeeded)?;
+    let (cluster_id, name) =
+        operator_without_roles(&certificate.der).ok_or(ReissueError::NotNeeded)?;
+    let old = certificate.parsed();
     // The new certificate would count as issued after the revocation.
     let is_revoked = !History::in_pem(ca_pem.as_bytes())
         .revocations_of(&name)
         .is_empty();
-    let has_signed = |authority: CertificateDer<'_>| {
-        parse_x509_certificate(&authority)
-            .is_ok_and(|(_, authority)| old.verify_signature(Some(authority.public_key())).is_ok())
-    };
-    if !CertificateDer::pem_slice_iter(ca_pem.as_bytes())
-        .flatten()
-        .any(has_signed)
-        || is_revoked
-    {
+    let mut authorities = CertificateDer::pem_slice_iter(ca_pem.as_bytes()).flatten();
+    if is_revoked || !authorities.any(|authority| certificate.is_signed_by(&authority)) {
         return Err(ReissueError::Untrusted);
     }
     let authority = CertificateAuthority::from_pem(&cluster_id, ca_pem, ca_key_pem)?;
@@ -88,6 +81,8 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use rcgen::{KeyPair, SanType};
+
+    use x509_parser::parse_x509_certificate;
 
     use super::*;
     use crate::identity::{IdentityError, role_of};

@@ -2,51 +2,27 @@
 
 use std::net::IpAddr;
 
-use rcgen::{CertificateParams, SanType, SubjectPublicKeyInfo};
+use rcgen::{SanType, SubjectPublicKeyInfo};
 use sha2::{Digest as _, Sha256};
 use x509_parser::extensions::GeneralName;
 
 use super::{Certificate, CertificateAuthority, CertificateError, Validity};
-use crate::{identity::Role, integration::Integration};
+use crate::identity::{Identity, Subject};
 
 /// Below the 20 bytes that RFC 5280 allows, with room for a sign.
 const SERIAL_BYTES: usize = 16;
 
 impl CertificateAuthority {
-    /// Issues a certificate for `role` with the public key of `old`, so that its holder replaces only one file. Returns it in PEM.
-    /// The caller decides whether `old` is trusted.
+    /// Issues a certificate with the role and the public key of `old`, so that its holder replaces only one file. Returns it in PEM.
+    /// The new certificate is of this authority's cluster, whichever cluster `old` names. The caller decides whether `old` is trusted.
     ///
     /// # Errors
-    /// The kind of the key is not supported.
-    pub fn renew(
-        &self,
-        old: &Certificate,
-        role: &Role,
-        validity: Validity,
-    ) -> Result<String, CertificateError> {
-        self.sign_key_of(old, self.params_for(role, &[], validity)?, validity)
-    }
-
-    /// As [`CertificateAuthority::renew`], for a connected system.
-    ///
-    /// # Errors
-    /// The kind of the key is not supported.
-    pub fn renew_integration(
-        &self,
-        old: &Certificate,
-        system: &Integration,
-        validity: Validity,
-    ) -> Result<String, CertificateError> {
-        let params = self.params_for_integration(system, validity)?;
-        self.sign_key_of(old, params, validity)
-    }
-
-    fn sign_key_of(
-        &self,
-        old: &Certificate,
-        mut params: CertificateParams,
-        validity: Validity,
-    ) -> Result<String, CertificateError> {
+    /// `old` names no role, or the kind of its key is not supported.
+    pub fn renew(&self, old: &Certificate, validity: Validity) -> Result<String, CertificateError> {
+        let mut params = match Identity::read(&old.der)?.subject {
+            Subject::Role(role) => self.params_for(&role, &[], validity)?,
+            Subject::Integration(system) => self.params_for_integration(&system, validity)?,
+        };
         let parsed = old.parsed();
         let names = parsed.subject_alternative_name().ok().flatten();
         for name in names.iter().flat_map(|names| &names.value.general_names) {

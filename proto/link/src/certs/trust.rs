@@ -373,7 +373,7 @@ mod tests {
         let (authority, role) = (authority(), Role::Gateway("a".into()));
         let old = authority.issue(&role, &["sales.example.org", "192.0.2.1"]);
         let old = Certificate::from_pem(old.unwrap().cert_pem.as_bytes()).unwrap();
-        let new = authority.renew(&old, &role, VALID_FOR_DEVELOPMENT).unwrap();
+        let new = authority.renew(&old, VALID_FOR_DEVELOPMENT).unwrap();
         let new = Certificate::from_pem(new.as_bytes()).unwrap();
         assert_ne!(old.serial(), new.serial());
         let (old, new) = (old.parsed(), new.parsed());

@@ -112,8 +112,8 @@ impl Connector {
     async fn handshake(&self, mut socket: TcpStream) -> io::Result<Stream> {
         // Frames are written whole, so Nagle's algorithm would only add delay.
         socket.set_nodelay(true)?;
-        if let Some((proxy, target)) = &self.tunnel {
-            proxy.open_tunnel(&mut socket, target).await?;
+        if let Some((_, target)) = &self.tunnel {
+            socket = HttpProxy::open_tunnel(socket, target).await?;
         }
         let config = self.config.borrow().clone();
         let has_certificate = config.client_auth_cert_resolver.has_certs();

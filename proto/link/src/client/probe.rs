@@ -37,8 +37,8 @@ impl TlsClient {
     async fn cluster_at(&self, address: &str) -> io::Result<Option<String>> {
         let dialled = self.proxy.as_ref().map_or(address, HttpProxy::address);
         let mut socket = TcpStream::connect(dialled).await?;
-        if let Some(proxy) = &self.proxy {
-            proxy.open_tunnel(&mut socket, address).await?;
+        if self.proxy.is_some() {
+            socket = HttpProxy::open_tunnel(socket, address).await?;
         }
         let name = ServerName::try_from(GATEWAY_SERVER_NAME).map_err(io::Error::other)?;
         let handshake = TlsConnector::from(self.config()).connect(name, socket);

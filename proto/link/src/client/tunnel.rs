@@ -2,11 +2,11 @@
 
 use std::{fmt, io, str::FromStr};
 
-use http::Uri;
-use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
-
-/// The longest answer to `CONNECT`, bytes. It usually has one line.
-const ANSWER_BYTES_MAX: usize = 8 << 10;
+use futures_util::{TryFutureExt as _, future::try_join};
+use http::{Request, StatusCode, Uri, header::HOST};
+use hyper::client::conn::http1;
+use hyper_util::rt::TokioIo;
+use tokio::io::{AsyncRead, AsyncWrite};
 
 /// An HTTP proxy, written as `http://host:port`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -27,28 +27,41 @@ impl HttpProxy {
     }
 
     /// Asks the proxy at the other end of `stream` for a tunnel to `target`, which is `host:port`. The proxy looks up the name.
-    pub(super) async fn open_tunnel(
-        &self,
-        stream: &mut (impl AsyncRead + AsyncWrite + Unpin),
-        target: &str,
-    ) -> io::Result<()> {
-        if target.parse::<http::uri::Authority>().is_err() {
-            return Err(io::Error::other(format!("{target:?} is not host:port")));
-        }
-        let request = format!("CONNECT {target} HTTP/1.1\r\nHost: {target}\r\n\r\n");
-        stream.write_all(request.as_bytes()).await?;
-        let mut answer = Vec::new();
-        // Byte by byte, so that nothing of the tunnel is read.
-        while !answer.ends_with(b"\r\n\r\n") && answer.len() < ANSWER_BYTES_MAX {
-            answer.push(stream.read_u8().await?);
-        }
-        let what = match status(&answer) {
-            Some(200..300) => return Ok(()),
-            Some(407) => "asks for a password, which is not supported".to_owned(),
-            Some(status) => format!("refuses a tunnel to {target} with status {status}"),
-            None => "does not answer in HTTP".to_owned(),
+    pub(super) async fn open_tunnel<S>(stream: S, target: &str) -> io::Result<S>
+    where
+        S: AsyncRead + AsyncWrite + Unpin,
+    {
+        let not_http = |error| io::Error::other(format!("it does not answer in HTTP: {error}"));
+        let request = Request::connect(target)
+            .header(HOST, target)
+            .body(String::new());
+        let request =
+            request.map_err(|_| io::Error::other(format!("{target:?} is not host:port")))?;
+        // hyper-util's `Tunnel` does not return the status of a refusal.
+        let (mut sender, connection) = http1::handshake(TokioIo::new(stream))
+            .await
+            .map_err(not_http)?;
+        let accepted = async {
+            let why = match sender
+                .send_request(request)
+                .await
+                .map_err(not_http)?
+                .status()
+            {
+                status if status.is_success() => return Ok(()),
+                StatusCode::PROXY_AUTHENTICATION_REQUIRED => {
+                    "it asks for a password, which is not supported".to_owned()
+                }
+                status => format!("status {status}"),
+            };
+            Err(io::Error::other(format!(
+                "it refuses to connect to {target}: {why}"
+            )))
         };
-        Err(io::Error::other(format!("it {what}")))
+        let ((), parts) =
+            try_join(accepted, connection.without_shutdown().map_err(not_http)).await?;
+        // In TLS the client speaks first, so hyper has read no byte of the tunnel.
+        Ok(parts.io.into_inner())
     }
 }
 
@@ -74,15 +87,12 @@ impl fmt::Display for HttpProxy {
     }
 }
 
-/// The status of a complete answer.
-fn status(answer: &[u8]) -> Option<u16> {
-    let head = answer.strip_suffix(b"\r\n\r\n")?.strip_prefix(b"HTTP/1.")?;
-    str::from_utf8(head.get(2..5)?).ok()?.parse().ok()
-}
-
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
+
+    use futures_util::future::join;
+    use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
     use super::*;
 
@@ -107,26 +117,36 @@ mod tests {
 
     #[tokio::test]
     async fn only_a_success_opens_the_tunnel() {
-        let proxy: HttpProxy = "http://proxy.example:3128".parse().unwrap();
-        let endless = "x".repeat(ANSWER_BYTES_MAX);
         for (answer, expected) in [
             ("HTTP/1.0 200 OK\r\nVia: test\r\n\r\n", ""),
-            ("HTTP/1.1 403 Forbidden\r\n\r\n", "status 403"),
+            (
+                "HTTP/1.1 403 Forbidden\r\n\r\n",
+                "gateway.example:7400: status 403",
+            ),
             ("HTTP/1.1 407 Who?\r\n\r\n", "password"),
-            (&endless, "does not answer in HTTP"),
+            (&"x".repeat(8 << 10), "does not answer in HTTP"),
         ] {
-            let (mut ours, mut theirs) = tokio::io::duplex(2 * ANSWER_BYTES_MAX);
-            theirs
-                .write_all(format!("{answer}!").as_bytes())
-                .await
-                .unwrap();
-            let opened = proxy.open_tunnel(&mut ours, "gateway.example:7400").await;
-            let error = opened.err().map(|it| it.to_string()).unwrap_or_default();
-            assert!(
-                error.contains(expected) && error.is_empty() == expected.is_empty(),
-                "{error}"
-            );
-            assert_eq!(ours.read_u8().await.unwrap(), b'!');
+            let (ours, mut theirs) = tokio::io::duplex(16 << 10);
+            let proxy = async {
+                let mut request = [0; 100];
+                let length = theirs.read(&mut request).await.unwrap();
+                assert!(
+                    request[..length].starts_with(b"CONNECT gateway.example:7400 HTTP/1.1\r\n")
+                );
+                theirs.write_all(answer.as_bytes()).await.unwrap();
+            };
+            let (opened, ()) =
+                join(HttpProxy::open_tunnel(ours, "gateway.example:7400"), proxy).await;
+            let error = match opened {
+                Ok(mut tunnel) => {
+                    theirs.write_all(b"!").await.unwrap();
+                    assert_eq!(tunnel.read_u8().await.unwrap(), b'!');
+                    String::new()
+                }
+                Err(error) => error.to_string(),
+            };
+            assert!(error.contains(expected), "{error}");
+            assert_eq!(error.is_empty(), expected.is_empty(), "{error}");
         }
     }
 }

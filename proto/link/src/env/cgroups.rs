@@ -5,6 +5,8 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use procfs_core::{FromBufRead as _, ProcessCGroups, process::MountInfo};
+
 /// Returns the text of a file, which is empty if the file cannot be read.
 pub type ReadFile<'a> = &'a dyn Fn(&Path) -> String;
 
@@ -19,9 +21,16 @@ impl ControlGroup {
     /// The groups in which a controller, such as `memory`, can limit this process. Empty without `/proc`.
     pub fn all_with(controller: &str, read: ReadFile) -> Vec<Self> {
         let memberships = read(Path::new("/proc/self/cgroup"));
+        let Ok(memberships) = ProcessCGroups::from_buf_read(memberships.as_bytes()) else {
+            return Vec::new();
+        };
         read(Path::new("/proc/self/mountinfo"))
             .lines()
-            .filter_map(|mount| Self::find(controller, mount, &memberships))
+            // A host can have thousands of other mounts, and a server calls this every few seconds.
+            .filter(|line| line.contains(" - cgroup"))
+            .filter_map(|line| {
+                Self::find(controller, MountInfo::from_line(line).ok()?, &memberships)
+            })
             .collect()
     }
 
@@ -32,28 +41,21 @@ impl ControlGroup {
             .take_while(|it| it.starts_with(&self.mount_point))
     }
 
-    /// `mount` is a line of `mountinfo`; see proc(5). `memberships` has a line `id:controllers:group` for each hierarchy.
-    fn find(controller: &str, mount: &str, memberships: &str) -> Option<Self> {
-        let names = |list: &str, name: &str| list.split(',').any(|it| it == name);
-        let (mount, file_system) = mount.split_once(" - ")?;
-        let listed_as = match file_system.split(' ').collect::<Vec<_>>()[..] {
-            ["cgroup", _, options] if names(options, controller) => controller,
+    fn find(controller: &str, mount: MountInfo, memberships: &ProcessCGroups) -> Option<Self> {
+        let group = memberships.0.iter().find(|group| match &*mount.fs_type {
             // Version 2 has one hierarchy for all controllers, and lists none of them.
-            ["cgroup2", ..] => "",
-            _ => return None,
-        };
-        // `root` is the group that is visible at the mount point. In a container, it may be the container's own.
-        let mut paths = mount.split(' ').skip(3).map(Path::new);
-        let (root, mount_point) = (paths.next()?, paths.next()?);
-        let group = memberships.lines().find_map(|line| {
-            let (controllers, group) = line.split_once(':')?.1.split_once(':')?;
-            names(controllers, listed_as).then_some(Path::new(group))
+            "cgroup2" => group.controllers.is_empty(),
+            _ => {
+                mount.super_options.contains_key(controller)
+                    && group.controllers.iter().any(|name| name == controller)
+            }
         })?;
+        // `root` is the group that is visible at the mount point. In a container, it may be the container's own.
         // The names differ if `mountinfo` has escaped a character in that of a container's group.
-        let below_root = group.strip_prefix(root).unwrap_or(Path::new(""));
+        let below_root = Path::new(&group.pathname).strip_prefix(&mount.root);
         Some(Self {
-            directory: mount_point.join(below_root),
-            mount_point: mount_point.to_owned(),
+            directory: mount.mount_point.join(below_root.unwrap_or(Path::new(""))),
+            mount_point: mount.mount_point,
         })
     }
 }

@@ -1,6 +1,6 @@
 //! The metrics of a process at one time, and their text formats.
 
-use std::{fmt, time::Duration};
+use std::{fmt, sync::atomic::Ordering::Relaxed, time::Duration};
 
 use prometheus_client::{
     encoding::{EncodeMetric, MetricEncoder, NoLabelSet, text::encode},
@@ -9,7 +9,7 @@ use prometheus_client::{
 };
 
 use super::Distribution;
-use crate::rotation::{CertificateMetrics, CertificateState};
+use crate::{log::DROPPED_LINES, rotation::CertificateState};
 
 /// The labels of one series. Values must be numbers or names from the source, so that the series are few.
 pub type Labels = Vec<(&'static str, String)>;
@@ -46,11 +46,26 @@ impl Page {
             [(label("version", env!("CARGO_PKG_VERSION")), true)],
         );
         page.gauge("uptime_seconds", "Time since the process started", uptime);
-        let certificates = CertificateMetrics::register(&mut page.0);
-        if let Some(state) = certificate {
-            certificates.set(state);
-        }
-        crate::log::register(&mut page.0);
+        page.gauge(
+            "certificate_expiry_timestamp_seconds",
+            "Unix time at which the certificate of this process expires",
+            certificate.map_or(0, |state| state.expires_ms / 1000),
+        );
+        page.gauge(
+            "authority_expiry_timestamp_seconds",
+            "Unix time at which the authority that issued this certificate expires",
+            certificate.map_or(0, |state| state.authority_expires_ms / 1000),
+        );
+        page.gauge(
+            "certificate_files_refused",
+            "1 if changed certificate files cannot be used",
+            certificate.is_some_and(|state| state.refused.is_some()),
+        );
+        page.counter(
+            "log_lines_dropped_total",
+            "Log lines that were dropped because their destination was slow, full or closed",
+            DROPPED_LINES.load(Relaxed),
+        );
         page
     }
 
@@ -212,25 +227,7 @@ macro_rules! whole_values {
         }
     )*};
 }
-whole_values!(u64, u128, usize);
-
-impl From<i64> for Value {
-    fn from(number: i64) -> Self {
-        Self::Whole(number)
-    }
-}
-
-impl From<u32> for Value {
-    fn from(number: u32) -> Self {
-        Self::Whole(number.into())
-    }
-}
-
-impl From<bool> for Value {
-    fn from(holds: bool) -> Self {
-        Self::Whole(holds.into())
-    }
-}
+whole_values!(bool, u32, i64, u64, u128, usize);
 
 impl From<Duration> for Value {
     fn from(duration: Duration) -> Self {

@@ -32,7 +32,7 @@ use tokio::{
 
 use super::{Page, workers::WorkerWatch};
 use crate::{
-    env::{BoxFuture, Env, TaskHandle},
+    env::{BoxFuture, Env},
     limits,
     proxies::header,
 };
@@ -56,16 +56,6 @@ pub trait Monitored: Send + Sync + 'static {
 #[derive(Debug)]
 pub struct Server {
     _stop: oneshot::Sender<()>,
-    _watch: AbortOnDrop,
-}
-
-#[derive(Debug)]
-struct AbortOnDrop(TaskHandle);
-
-impl Drop for AbortOnDrop {
-    fn drop(&mut self) {
-        self.0.abort();
-    }
 }
 
 /// A process, with the metrics that the server measures itself.
@@ -99,6 +89,8 @@ impl Server {
     ) -> io::Result<Self> {
         let (listener, timer) = (listener.into_std()?, env.clone());
         let (stop, stopped) = oneshot::channel();
+        let stopped = stopped.shared();
+        let watch_stopped = stopped.clone();
         let workers = Arc::new(WorkerWatch::new());
         let process = Watched {
             process,
@@ -119,11 +111,10 @@ impl Server {
             }
         })?;
         let timer = env.clone();
-        let watch = env.spawn("worker watch", async move { workers.run(&timer).await });
-        Ok(Self {
-            _stop: stop,
-            _watch: AbortOnDrop(watch),
-        })
+        drop(env.spawn("worker watch", async move {
+            select(watch_stopped, pin!(workers.run(&timer))).await;
+        }));
+        Ok(Self { _stop: stop })
     }
 }
 

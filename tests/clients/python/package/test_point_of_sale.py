@@ -223,9 +223,9 @@ def test_the_clerk_can_override_the_stored_rule(till, gateway):
     on_paper(till, gateway, quantity=9, override_stored_rule=True)
 
 
-def test_a_gateway_without_rules_leaves_the_decision_to_the_clerk(till, gateway):
+def test_without_a_rule_for_today_the_clerk_decides(till, gateway):
     till.prepare()
-    gateway.script["GetRules"] = [bare(grpc.StatusCode.UNIMPLEMENTED)] * 2
+    gateway.script["GetRules"] = [lambda _context, answer: answer.ClearField("periods")] * 2
     till.prepare()
     assert till.rule() is None
     on_paper(till, gateway, quantity=9)

@@ -59,7 +59,7 @@ def test_lost_slips_come_back_and_an_undone_one_does_not(till, gateway, first_hi
     ]
     assert [it.undone for it in report.undos] == [True]
 
-    # Neither the same history nor a gateway of an earlier release is a change.
+    # Neither the same history nor an answer without one is a change.
     for gateway.history_id in ("second", "", "second"):
         assert not till.hand_in().resent
     assert len(gateway.requests("OpenSession")) == 1

@@ -16,12 +16,14 @@ from scripted import CITIZEN, changed
 
 import quorate
 from quorate import _memory
+from quorate.v1.ration_pb2 import Verdict
 
 DAY = 86_400
 MONDAY = {"seconds": int(time.time()) - DAY}
 NEXT_MONDAY = {"seconds": MONDAY["seconds"] + 7 * DAY}
 WEEK = {"days": 7, "from": "2020-01-06"}
 DENIED = {"decision": "DECISION_DENIED", "reason": "DENIAL_REASON_OVER_LIMIT"}
+NO_RATION = {"limit": {"amount": "0"}, "allowed": "0", "remaining": "0"}
 
 
 @pytest.fixture
@@ -45,10 +47,15 @@ def offline(pump, gateway, holder, quantity=99, **options):
     return sale.lines[0].quantity if sale else sale.detail or sale.reason
 
 
+def allowing(*allowances, **verdict):
+    """A step of a script: an answer with allowances, each of which changes a whole week of a car."""
+    week = {"limit": {"amount": "15"}, "allowed": "15", "remaining": "15", "window_start": MONDAY, "window_end": NEXT_MONDAY}
+    return changed(verdict={"holder_class": "car", "members": 1, "allowances": [week | it for it in allowances]} | verdict)
+
+
 def left(remaining, **verdict):
     """A step of a script: the ledger says what is left of a car's week."""
-    standing = {"limit": LIMITS[0], "allowed": "15", "remaining": remaining, "window_start": MONDAY, "window_end": NEXT_MONDAY}
-    return changed(verdict={"holder_class": "car", "members": 1, "standings": [standing | {"tightest": True}]} | verdict)
+    return allowing({"remaining": remaining}, **verdict)
 
 
 @pytest.mark.parametrize(("holder", "ration"), [(CAR, 15), (PLATE, 60)], ids=["card", "typed"])
@@ -125,20 +132,10 @@ def test_a_slip_that_the_ledger_lacks_is_subtracted_from_its_answer(pump, gatewa
     assert offline(pump, gateway, PLATE) == 7
 
 
-def test_a_refusal_in_a_rolling_window_lasts_until_the_next_eligible_time(weekly, gateway):
-    earlier = {"window_start": {"seconds": MONDAY["seconds"] - DAY}, "window_end": {"seconds": int(time.time()) - 1}}
-    standing = {"limit": LIMITS[0], "allowed": "15", "remaining": "0", "tightest": True} | earlier
-    with open_pump(weekly) as pump:
-        for eligible, expected in ((NEXT_MONDAY, "OVER_LIMIT"), (MONDAY, 15)):
-            gateway.script["Check"] = [left("0", standings=[standing], next_eligible_time=eligible, **DENIED)]
-            assert not pump.check(CAR)
-            assert offline(pump, gateway, CAR) == expected
-
-
 def test_a_blocked_card_and_a_class_without_a_ration_stay_refused(pump, gateway):
     blocked = DENIED | {"reason": "DENIAL_REASON_ID_SCHEME_NOT_ACCEPTED", "detail": "DENIAL_DETAIL_CARD_NOT_VALID"}
     classless = DENIED | {"detail": "DENIAL_DETAIL_NOT_ENTITLED", "holder_class": "other", "members": 1}
-    gateway.script["Record"] = [changed(verdict=blocked), changed(verdict=classless)]
+    gateway.script["Record"] = [allowing(NO_RATION, **blocked), allowing(NO_RATION, **classless)]
     assert not pump.sell(CAR) and not pump.sell(PLATE)
     assert (offline(pump, gateway, CAR), offline(pump, gateway, PLATE)) == ("CARD_NOT_VALID", "NOT_ENTITLED")
     assert offline(pump, gateway, CAR, 1, override_stored_rule=True) == 1
@@ -267,12 +264,6 @@ def test_an_own_sale_counts_as_another_terminal_has_settled_it(pump, gateway):
     assert offline(pump, gateway, CAR) == 11
 
 
-def allowing(*allowances, **verdict):
-    """A step of a script: an answer with allowances, each of which changes a whole week of a car."""
-    week = {"limit": {"amount": "15"}, "allowed": "15", "remaining": "15", "window_start": MONDAY, "window_end": NEXT_MONDAY}
-    return changed(verdict={"holder_class": "car", "members": 1, "allowances": [week | it for it in allowances]} | verdict)
-
-
 def test_allowances_hold_until_they_end_also_beyond_the_stored_rules(pump, gateway, monkeypatch):
     def day(number):
         return {"seconds": MONDAY["seconds"] + number * DAY}
@@ -324,12 +315,19 @@ def test_an_allowance_with_a_grant_replaces_its_limit_and_no_other(pump, gateway
 
 
 def test_a_hold_outlasts_an_answer_that_says_nothing_and_no_exception_lifts_it(pump, gateway):
-    hold = allowing({"limit": {"amount": "0"}, "allowed": "0", "remaining": "0"}, **DENIED)
     closed = changed(verdict=DENIED | {"reason": "DENIAL_REASON_PROGRAM_CLOSED"})
-    for holder, answer in ((CAR, hold), (PLATE, left("0", standings=[], **DENIED))):
-        gateway.script["Check"] = [answer, closed]
-        assert not pump.check(holder) and not pump.check(holder)
-        assert offline(pump, gateway, holder, 1, exception="ambulance") == "NOT_ENTITLED"
+    gateway.script["Check"] = [allowing(NO_RATION, **DENIED), closed]
+    assert not pump.check(CAR) and not pump.check(CAR)
+    assert offline(pump, gateway, CAR, 1, exception="ambulance") == "NOT_ENTITLED"
+
+
+@pytest.mark.parametrize("stored", [{"holder_class": "other"}, {"detail": "DENIAL_DETAIL_CARD_NOT_VALID"}])
+def test_a_refusal_that_was_stored_without_allowances_holds(weekly, pump, gateway, stored):
+    gateway.script["Check"] = [left("15")]
+    pump.check(CAR)
+    with closing(sqlite3.connect(weekly.journal)) as database, database:
+        database.execute("UPDATE allowances SET verdict = ?", [Verdict(decided_at=MONDAY, **stored).SerializeToString()])
+    assert offline(pump, gateway, CAR, 1) == ("CARD_NOT_VALID" if "detail" in stored else "NOT_ENTITLED")
 
 
 def test_an_unknown_holder_gets_the_published_ration(pump, gateway):

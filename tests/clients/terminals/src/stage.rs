@@ -235,19 +235,17 @@ impl Stage {
         if shown == Shown::Unregistered || !has_register {
             holder.entitlement = Entitlement::default();
         } else {
-            let row = admin::SetRegisterRowRequest {
+            let row = admin::CorrectRegisterRowRequest {
                 citizen: Some(id.to_message()),
                 program: program.clone(),
-                entitlement: Some(admin::Entitlement {
-                    class: holder.entitlement.class.to_string(),
-                    members: holder.entitlement.members.into(),
-                    ..Default::default()
-                }),
+                values: Some((&holder.entitlement).into()),
                 reason: REASON.to_owned(),
+                decided_at: Some(quorate_proto::time::timestamp(self.now_ms())),
+                additions: None,
             };
             self.runtime.block_on(self.operator.change(
                 row,
-                AdminClient::set_register_row,
+                AdminClient::correct_register_row,
                 CALL_TIME_MAX,
             ))?;
         }

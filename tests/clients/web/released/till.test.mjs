@@ -30,7 +30,7 @@ test("today's page goes on with the storage of the release", async () => {
 
   await show(page, customers.waiting);
   await page.locator(".answer.paper .sell").waitFor();
-  assert.match(await page.locator(".answer").innerText(), /Has bought 2|이미 2개/, "it knows a customer of today again");
+  assert.match(await page.locator(".answer").innerText(), /(Has bought here|이미 구매): 2/, "it knows a customer of today again");
   await page.keyboard.press("Escape");
   // The customer has no ticket: the release left the held units as they were.
   await page.keyboard.press("Shift+F7");

@@ -21,20 +21,12 @@ impl Capabilities {
     /// Tries everything that a cluster on loopback may need, with files in this directory.
     #[must_use]
     pub fn probe(directory: &Path) -> Self {
-        let why = |tried: anyhow::Result<()>| tried.err().map(|error| format!("{error:#}"));
         let work_dir = directory.join("probe");
-        if let Err(error) = fs::create_dir_all(&work_dir) {
-            let no_room = Some(format!("{}: {error}", work_dir.display()));
-            return Self {
-                no_shim: no_room.clone(),
-                no_volumes: no_room,
-                no_hosts: Some(NOT_WANTED.to_owned()),
-            };
-        }
+        // Without the directory, each attempt fails and says why.
+        let _no_room = fs::create_dir_all(&work_dir);
         let tried = Self {
-            no_shim: why(shim::build(&work_dir).map(|_| ())),
-            no_volumes: why(volume::probe(&work_dir)),
-            no_hosts: Some(NOT_WANTED.to_owned()),
+            no_volumes: why_not(&volume::probe(&work_dir)),
+            ..Self::probe_without_volumes(&work_dir)
         };
         // If this fails, a library and a small image stay in the run's directory.
         let _stays = fs::remove_dir_all(&work_dir);
@@ -44,9 +36,8 @@ impl Capabilities {
     /// The same, without what needs privileges.
     #[must_use]
     pub fn probe_without_volumes(directory: &Path) -> Self {
-        let shim = shim::build(directory);
         Self {
-            no_shim: shim.err().map(|error| format!("{error:#}")),
+            no_shim: why_not(&shim::build(directory)),
             no_volumes: Some(NOT_WANTED.to_owned()),
             no_hosts: Some(NOT_WANTED.to_owned()),
         }
@@ -55,11 +46,10 @@ impl Capabilities {
     /// Those of a cluster in zones, after the attempt to create its hosts. That has used the C compiler, too.
     #[must_use]
     pub fn with_hosts(hosts: &anyhow::Result<Hosts>) -> Self {
-        let why = hosts.as_ref().err().map(|error| format!("{error:#}"));
         Self {
-            no_shim: why.clone(),
+            no_shim: why_not(hosts),
             no_volumes: Some(NOT_WANTED.to_owned()),
-            no_hosts: why,
+            no_hosts: why_not(hosts),
         }
     }
 
@@ -73,4 +63,8 @@ impl Capabilities {
             Needs::Hosts => self.no_hosts.as_deref(),
         }
     }
+}
+
+fn why_not<T>(tried: &anyhow::Result<T>) -> Option<String> {
+    tried.as_ref().err().map(|error| format!("{error:#}"))
 }

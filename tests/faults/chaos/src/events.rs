@@ -6,11 +6,11 @@ mod archive;
 mod pepper;
 mod rules;
 
-use std::{collections::BTreeSet, fmt, time::Duration};
+use std::{collections::BTreeSet, time::Duration};
 
 use anyhow::Context as _;
 use clap::ValueEnum;
-use quorate_harness::{checker::AnyHistory, cluster::Cluster, scheme::Scheme};
+use quorate_harness::{cluster::Cluster, history::History, scheme::Scheme};
 use quorate_link::Env;
 use serde::{Deserialize, Serialize};
 
@@ -48,14 +48,6 @@ impl Event {
             Self::Pepper => "replacements of the pepper",
             Self::Archiver => "restored archives",
         }
-    }
-}
-
-/// The name on the command line.
-impl fmt::Display for Event {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let name = self.to_possible_value().ok_or(fmt::Error)?;
-        f.write_str(name.get_name())
     }
 }
 
@@ -192,7 +184,7 @@ impl Events {
     }
 
     /// The history of a round, with what the checker must know about the changes.
-    pub(crate) fn describe(&mut self, mut history: AnyHistory) -> AnyHistory {
+    pub(crate) fn describe(&mut self, mut history: History) -> History {
         if let Some(archive) = &mut self.archive {
             archive.add_holders(&history);
         }

@@ -29,7 +29,7 @@ use crate::{
     kind::Kind,
     links::LinkCounts,
     replicas::{self, Replicas},
-    shim::ShimCounts,
+    shim::{EIO, ShimCounts},
     testbed::{Testbed, pick},
 };
 use proof::CounterDeltas;
@@ -100,6 +100,17 @@ impl InjectedFault {
         Ok(())
     }
 
+    /// Waits until the first node stops by itself, and takes the line of its log with these words as proof.
+    async fn prove_stop(&mut self, testbed: &mut Testbed, words: &str) -> anyhow::Result<()> {
+        let node = self.first()?;
+        let ended = testbed.stops_by_itself(node, END_BY_ITSELF_MAX).await;
+        let status = ended.with_context(|| format!("node {node} is still running"))?;
+        let log = testbed.node(node).log_since(self.log);
+        let said = proof::complaint(&log, &[words])?;
+        self.prove(format!("node {node} stopped with {status}: {said}"));
+        Ok(())
+    }
+
     /// What the links and one node have counted since the fault was injected.
     fn counted(&self, testbed: &Testbed, node: Option<u16>) -> anyhow::Result<CounterDeltas> {
         let shim = match node {
@@ -123,13 +134,7 @@ impl InjectedFault {
             !self.proof.is_empty(),
             "{kind} on nodes {nodes:?} had no effect that can be proven"
         );
-        let said: Vec<&str> = self
-            .about
-            .iter()
-            .chain(&self.proof)
-            .map(String::as_str)
-            .collect();
-        Ok(said.join("; "))
+        Ok([&self.about[..], &self.proof].concat().join("; "))
     }
 }
 
@@ -161,7 +166,7 @@ pub async fn inject(
         gateway: None,
         links: testbed.links.counters(),
         shims,
-        log: testbed.log_length(node),
+        log: testbed.node(node).log_length(),
         over: None,
         emptied: None,
         about: Vec::new(),
@@ -192,8 +197,11 @@ pub async fn inject(
         Kind::ClockAhead | Kind::ClockBehind | Kind::ClockDrift => {
             disk::change_clock(testbed, fault_mut, rng)
         }
-        Kind::SlowSync => disk::slow_sync(testbed, fault_mut, rng),
-        Kind::FailingSync => disk::fail_sync(testbed, fault_mut),
+        Kind::SlowSync => {
+            let by = Duration::from_millis(rng.random_range(20..250));
+            testbed.shim(node)?.delay_syncs(by)
+        }
+        Kind::FailingSync => testbed.shim(node)?.fail_syncs(EIO),
         Kind::DiskFull => disk::fill(testbed, fault_mut, 0),
         Kind::PowerCut => disk::cut_power(testbed, fault_mut, affected, &led, rng).await,
         Kind::PowerCutAll => disk::cut_all_power(testbed, fault_mut).await,
@@ -206,7 +214,10 @@ pub async fn inject(
         }
         Kind::NoFiles => resources::no_files(testbed, fault_mut),
         Kind::NoMemory => resources::no_memory(testbed, fault_mut),
-        Kind::SilentNode => outage::silence_node(testbed, fault_mut),
+        Kind::SilentNode => {
+            network::silence(testbed, node);
+            Ok(())
+        }
         Kind::SilentZone => outage::silence_zone(testbed, fault_mut, rng),
         Kind::LostMajority => outage::kill_majority(testbed, fault_mut, rng),
         Kind::HungDisk => testbed.shim(node)?.hang_syncs(),

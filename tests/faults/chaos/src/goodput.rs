@@ -7,12 +7,13 @@
 
 use std::{
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use quorate_harness::median;
 use quorate_link::{Env, TaskHandle};
 
@@ -56,7 +57,7 @@ impl Goodput {
         let sample = async move {
             loop {
                 let now = (clock.monotonic(), answers.load(Ordering::Relaxed));
-                lock(&to).push(now);
+                to.lock().push(now);
                 clock.sleep(SAMPLE_INTERVAL).await;
             }
         };
@@ -71,14 +72,14 @@ impl Goodput {
     /// The median rate of the last `time`, in answers a second.
     pub(crate) fn usual(&self, time: Duration) -> f64 {
         let since = self.env.monotonic().saturating_sub(time);
-        let samples = lock(&self.samples);
+        let samples = self.samples.lock();
         let from = samples.partition_point(|(at, _)| *at < since);
         median(rates(&samples[from..]).map(|(_, rate)| rate))
     }
 
     /// The number of answers in each second since `begun`.
     pub(crate) fn by_second(&self, begun: Duration) -> Vec<u64> {
-        let samples = lock(&self.samples);
+        let samples = self.samples.lock();
         let from = samples.partition_point(|(at, _)| *at < begun);
         let (mut seconds, mut next) = (Vec::new(), begun + Duration::from_secs(1));
         let mut counted = samples.get(from).map_or(0, |(_, count)| *count);
@@ -103,7 +104,7 @@ impl Goodput {
         loop {
             let now = self.env.monotonic();
             if now >= until {
-                let recovery = recovery(&lock(&self.samples), ended, usual);
+                let recovery = recovery(&self.samples.lock(), ended, usual);
                 if recovery.after.is_some() || now > ended + limit {
                     return recovery;
                 }
@@ -117,10 +118,6 @@ impl Drop for Goodput {
     fn drop(&mut self) {
         self.sampler.abort();
     }
-}
-
-fn lock(samples: &Mutex<Vec<Sample>>) -> MutexGuard<'_, Vec<Sample>> {
-    samples.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// The rate of each complete [`WINDOW`], one for each sample at which it begins.
@@ -188,6 +185,8 @@ fn recovery(samples: &[Sample], ended: Duration, usual: f64) -> Recovery {
 
 #[cfg(test)]
 mod tests {
+    use std::ops::{Range, RangeInclusive};
+
     use super::*;
 
     const USUAL: f64 = 1_000.0;
@@ -204,101 +203,49 @@ mod tests {
         samples
     }
 
-    /// Milliseconds until the rate had recovered, and milliseconds of relapse.
-    fn recovered(ended_ms: u64, share: impl Fn(u64) -> f64) -> (Option<u64>, u64) {
-        let recovery = recovery(&played(share), Duration::from_millis(ended_ms), USUAL);
-        let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
-        (recovery.after.map(millis), millis(recovery.relapse))
-    }
-
-    /// No answers in these tenths of a second, the usual rate in all others.
-    fn out(tenths: std::ops::Range<u64>) -> impl Fn(u64) -> f64 {
-        move |tenth| f64::from(u8::from(!tenths.contains(&tenth)))
+    /// The usual rate, except for these shares in these tenths of a second.
+    fn except(shares: &[(Range<u64>, f64)]) -> impl Fn(u64) -> f64 {
+        move |tenth| {
+            let exception = shares.iter().find(|(tenths, _)| tenths.contains(&tenth));
+            exception.map_or(1.0, |(_, share)| *share)
+        }
     }
 
     #[test]
-    fn an_unaffected_rate_has_recovered_at_once() {
-        assert_eq!(recovered(6_000, |_| 1.0), (Some(0), 0));
-    }
-
-    #[test]
-    fn a_rate_has_recovered_when_the_outage_is_over() {
-        // A window may begin one sample early: 95 % of the rate are enough.
-        assert_eq!(recovered(6_000, out(50..80)), (Some(1_950), 0));
-        assert_eq!(recovered(6_000, out(50..1_000)), (None, 0));
-    }
-
-    #[test]
-    fn a_fault_that_ends_early_is_measured_from_its_end() {
-        assert_eq!(recovered(4_000, out(40..100)), (Some(5_950), 0));
-    }
-
-    #[test]
-    fn a_slump_after_a_good_second_is_not_yet_recovery() {
-        let refilled = |tenth: u64| match tenth {
-            50..60 => 0.0,
-            80..150 => 0.7,
-            _ => 1.0,
-        };
-        let (after, relapse) = recovered(5_000, refilled);
-        assert!(
-            after.is_some_and(|ms| (9_700..=10_000).contains(&ms)),
-            "{after:?}"
+    fn a_rate_has_recovered_when_the_last_slump_is_over() {
+        const ANY: RangeInclusive<u128> = 0..=u128::MAX;
+        let limps = Vec::from_iter(
+            (40..200)
+                .step_by(20)
+                .map(|from| (from.max(50)..from + 11, 0.88)),
         );
-        assert!((7_000..=8_000).contains(&relapse), "{relapse}");
-        // Short, but deep.
-        let (after, _) = recovered(5_000, out(120..125));
-        assert!(
-            after.is_some_and(|ms| (7_400..=7_500).contains(&ms)),
-            "{after:?}"
-        );
-        // Shallow, but long.
-        let (after, _) = recovered(
-            5_000,
-            |tenth| if (80..110).contains(&tenth) { 0.9 } else { 1.0 },
-        );
-        assert!(
-            after.is_some_and(|ms| (5_000..=6_000).contains(&ms)),
-            "{after:?}"
-        );
-    }
-
-    #[test]
-    fn a_slump_that_lasts_leaves_the_rate_unrecovered() {
-        let (after, _) = recovered(5_000, |tenth| if tenth < 100 { 1.0 } else { 0.7 });
-        assert_eq!(after, None);
-    }
-
-    #[test]
-    fn a_short_dip_is_reported_and_is_no_slump() {
-        let (after, relapse) = recovered(5_000, |tenth| if tenth == 120 { 0.1 } else { 1.0 });
-        assert_eq!(after, Some(0));
-        assert!((700..=1_500).contains(&relapse), "{relapse}");
-    }
-
-    #[test]
-    fn a_burst_of_delayed_answers_is_not_recovery() {
-        // All waiting clients are answered at once, then nothing for two seconds.
-        let burst = |tenth: u64| match tenth {
-            50..60 | 63..83 => 0.0,
-            60..63 => 5.0,
-            _ => 1.0,
-        };
-        let (after, _) = recovered(5_000, burst);
-        assert!(
-            after.is_some_and(|ms| (3_200..=3_400).contains(&ms)),
-            "{after:?}"
-        );
-    }
-
-    #[test]
-    fn good_windows_between_bad_ones_are_not_recovery() {
-        let limps = |tenth: u64| match tenth {
-            50.. if tenth % 20 < 11 => 0.88,
-            _ => 1.0,
-        };
-        let (after, _) = recovered(5_000, limps);
-        assert!(after.is_some_and(|ms| ms >= 10_000), "{after:?}");
+        // What happens, the second in which the fault ends, the shares, and the milliseconds until recovery and of relapse.
+        #[rustfmt::skip]
+        let cases = [
+            ("no effect", 6, &[][..], Some(0..=0), 0..=0),
+            // A window may begin one sample early: 95 % of the rate are enough.
+            ("an outage", 6, &[(50..80, 0.0)], Some(1_950..=1_950), 0..=0),
+            ("a lasting outage", 6, &[(50..1_000, 0.0)], None, 0..=0),
+            ("a fault that ends early", 4, &[(40..100, 0.0)], Some(5_950..=5_950), 0..=0),
+            ("a slump after a good second", 5, &[(50..60, 0.0), (80..150, 0.7)], Some(9_700..=10_000), 7_000..=8_000),
+            ("a short and deep slump", 5, &[(120..125, 0.0)], Some(7_400..=7_500), ANY),
+            ("a shallow and long slump", 5, &[(80..110, 0.9)], Some(5_000..=6_000), ANY),
+            ("a lasting slump", 5, &[(100..1_000, 0.7)], None, ANY),
+            ("a short dip", 5, &[(120..121, 0.1)], Some(0..=0), 700..=1_500),
+            ("a burst of delayed answers", 5, &[(60..63, 5.0), (50..83, 0.0)], Some(3_200..=3_400), ANY),
+            ("good windows between bad ones", 5, &limps, Some(10_000..=u128::MAX), ANY),
+        ];
+        for (what, ended, shares, after, relapse) in cases {
+            let found = recovery(&played(except(shares)), Duration::from_secs(ended), USUAL);
+            let is_on_time = match (after, found.after) {
+                (Some(expected), Some(time)) => expected.contains(&time.as_millis()),
+                (expected, time) => expected.is_none() && time.is_none(),
+            };
+            assert!(
+                is_on_time && relapse.contains(&found.relapse.as_millis()),
+                "{what}: {found:?}"
+            );
+        }
     }
 
     #[test]
@@ -320,7 +267,7 @@ mod tests {
 
     #[test]
     fn the_usual_rate_ignores_a_short_outage() {
-        let samples = played(out(50..80));
+        let samples = played(except(&[(50..80, 0.0)]));
         let rates: Vec<f64> = rates(&samples).map(|(_, rate)| rate).collect();
         assert!((median(rates) - USUAL).abs() < 20.0);
     }

@@ -1,16 +1,13 @@
 //! Measures how long a shard grants nothing after it lost its leader. One prober for each shard repeats a sale until
 //! it is answered. These sales are part of the run's history.
 
-use std::{
-    collections::BTreeMap,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
-    time::Duration,
-};
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
-use anyhow::{Context as _, ensure};
+use anyhow::ensure;
+use parking_lot::Mutex;
 use quorate_client::{Terminal, new_request_id};
 use quorate_harness::{cluster::Cluster, probe::new_holder_of_each_shard, recorder::Recorder};
-use quorate_link::{Env, TaskHandle};
+use quorate_link::Env;
 
 use crate::report::SILENCE_MS_P99_MAX;
 
@@ -100,7 +97,6 @@ impl SilenceTracker {
 pub(crate) struct Probes {
     env: Env,
     round: Option<Round>,
-    running: Vec<TaskHandle>,
     tracker: Arc<Mutex<SilenceTracker>>,
 }
 
@@ -109,7 +105,6 @@ struct Round {
     recorder: Arc<Recorder>,
     people: BTreeMap<u32, u64>,
     terminals: Vec<Terminal>,
-    first_client: u32,
 }
 
 impl Probes {
@@ -117,12 +112,11 @@ impl Probes {
         Self {
             env,
             round: None,
-            running: Vec::new(),
             tracker: Arc::default(),
         }
     }
 
-    /// Finds a citizen in each shard. The probers are clients `first_client` and up.
+    /// Finds a citizen in each shard.
     ///
     /// # Errors
     /// The cluster does not answer.
@@ -130,13 +124,11 @@ impl Probes {
         &mut self,
         cluster: &Cluster,
         recorder: Arc<Recorder>,
-
-        first_client: u32,
     ) -> anyhow::Result<()> {
         let people = new_holder_of_each_shard(cluster, recorder.scheme()).await?;
         let mut terminals = Vec::new();
         for number in 0..people.len() {
-            let terminal = cluster.terminal(first_client as usize + number)?;
+            let terminal = cluster.terminal(number)?;
             terminal.log_in(Duration::from_secs(20)).await?;
             terminals.push(terminal);
         }
@@ -144,7 +136,6 @@ impl Probes {
             recorder,
             people,
             terminals,
-            first_client,
         });
         Ok(())
     }
@@ -155,54 +146,39 @@ impl Probes {
     }
 
     /// Reports that these shards lost their leader at this time, which is taken just before the fault is injected.
-    ///
-    /// # Errors
-    /// There are too many probers.
-    pub(crate) fn leader_lost(&mut self, led: &Led, at: Duration) -> anyhow::Result<()> {
+    pub(crate) fn leader_lost(&mut self, led: &Led, at: Duration) {
         let Some(round) = &self.round else {
-            return Ok(());
+            return;
         };
         let probed = round.people.iter().enumerate();
         let probed: Vec<_> = probed
             .filter(|(_, (shard, _))| led.shards.contains(shard))
             .collect();
         let others = led.shards.len() - probed.len() + led.unknown;
-        let Some(silence) = lock(&self.tracker).lost(at, probed.len(), others) else {
-            return Ok(());
+        let Some(silence) = self.tracker.lock().lost(at, probed.len(), others) else {
+            return;
         };
         for (number, (_, &citizen)) in probed {
-            let client = round.first_client + u32::try_from(number)?;
             let terminal = round.terminals[number].clone();
             let (env, recorder) = (self.env.clone(), round.recorder.clone());
             let tracker = self.tracker.clone();
             let request = new_request_id(&env);
             let probe = async move {
-                while !recorder.sell(client, &terminal, citizen, request).await {
+                while !recorder.sell(&terminal, citizen, request).await {
                     env.sleep(PROBE_PAUSE).await;
                 }
-                lock(&tracker).granted(silence, env.monotonic());
+                tracker.lock().granted(silence, env.monotonic());
             };
-            self.running.push(self.env.spawn("probe", Box::pin(probe)));
+            self.env.spawn("probe", Box::pin(probe));
         }
-        Ok(())
     }
 
     /// Waits until every shard grants again, or for `limit`.
     pub(crate) async fn granting_within(&self, limit: Duration) {
         let deadline = self.env.monotonic() + limit;
-        while lock(&self.tracker).silent > 0 && self.env.monotonic() < deadline {
+        while self.tracker.lock().silent > 0 && self.env.monotonic() < deadline {
             self.env.sleep(PROBE_PAUSE).await;
         }
-    }
-
-    async fn all_answered(&mut self) -> anyhow::Result<()> {
-        let deadline = self.env.monotonic() + SILENCE_MAX;
-        for mut probe in self.running.drain(..) {
-            let left = deadline.saturating_sub(self.env.monotonic());
-            let ended = self.env.timeout(left, probe.finished()).await;
-            ensure!(ended.is_ok(), "a shard granted nothing for {SILENCE_MAX:?}");
-        }
-        Ok(())
     }
 
     /// Waits until all shards grant again. Returns the silences since the last call.
@@ -210,15 +186,13 @@ impl Probes {
     /// # Errors
     /// A shard stays silent.
     pub(crate) async fn finish(&mut self) -> anyhow::Result<Silences> {
-        self.all_answered()
-            .await
-            .context("after a leader was lost")?;
-        Ok(std::mem::take(&mut lock(&self.tracker).finished))
+        self.granting_within(SILENCE_MAX).await;
+        ensure!(
+            self.tracker.lock().silent == 0,
+            "after a leader was lost, a shard granted nothing for {SILENCE_MAX:?}"
+        );
+        Ok(std::mem::take(&mut self.tracker.lock().finished))
     }
-}
-
-fn lock(tracker: &Mutex<SilenceTracker>) -> MutexGuard<'_, SilenceTracker> {
-    tracker.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 #[cfg(test)]

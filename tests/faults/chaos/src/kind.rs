@@ -1,100 +1,125 @@
 //! The kinds of faults: their names, what they do, what they need from the machine, and which can be combined.
 
-mod lasting;
-
 use std::{fmt, str::FromStr, time::Duration};
 
-use anyhow::{Context as _, bail};
-use clap::ValueEnum;
+use anyhow::Context as _;
+use clap::{ValueEnum, builder::PossibleValue};
 use serde::{Deserialize, Serialize};
 
-pub use lasting::Lasting;
-
-/// One kind of fault.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+/// One kind of fault. `--list` prints the comments.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ValueEnum)]
+#[serde(rename_all = "kebab-case")]
 pub enum Kind {
-    /// SIGKILL to the node that leads the most shards.
+    /// SIGKILL to the node that leads the most shards
     KillNode,
-    /// SIGKILL to a gateway.
+    /// SIGKILL to a gateway
     KillGateway,
-    /// SIGKILL to every node.
+    /// SIGKILL to every node
     KillAll,
-    /// SIGSTOP to the node that leads the most shards.
+    /// SIGSTOP to the node that leads the most shards
     PauseNode,
-    /// SIGSTOP and SIGCONT in turn.
+    /// SIGSTOP and SIGCONT to a node, in turn
     StutterNode,
-    /// SIGTERM to a node.
+    /// SIGTERM to a node, which is started again
     RestartNode,
-    /// SIGTERM to every node, one after the other.
+    /// SIGTERM to every node, one after the other
     RollingRestart,
-    /// The node that leads the most shards is cut off from the two others.
+    /// The node that leads the most shards is cut off from the others; gateways reach all
     PartitionMinority,
-    /// A node that leads fewer shards is cut off from the two others.
+    /// A node that leads fewer shards is cut off from the others; gateways reach all
     PartitionFollower,
-    /// All nodes are cut off from each other.
+    /// All nodes are cut off from each other; gateways reach all
     PartitionMajority,
-    /// Messages from one node to the others are lost, or those from the others to it.
+    /// Messages from one node to the others are lost, or those to it; gateways reach all
     PartitionOneWay,
-    /// A gateway and a node are cut off from each other.
+    /// A gateway and a node are cut off from each other
     PartitionGateway,
-    /// Two nodes are cut off from each other; both reach the third.
+    /// Two nodes are cut off from each other; both reach the third
     PartitionBridge,
-    /// All connections are slow and have little bandwidth.
+    /// All connections are slow and have little bandwidth
     SlowLinks,
-    /// Connections are reset or half closed, again and again.
+    /// Connections are reset or half closed, again and again
     LossyLinks,
-    /// A node's clock jumps ahead.
+    /// A node's clock jumps ahead, by up to two years
     ClockAhead,
-    /// A node's clock jumps back.
+    /// A node's clock jumps back, by up to two years
     ClockBehind,
-    /// Clocks run at wrong rates.
+    /// Clocks run up to a tenth faster and slower, monotonic ones too
     ClockDrift,
-    /// Every sync of a node is slow.
+    /// Every sync of a node takes up to a quarter of a second more
     SlowSync,
-    /// Every sync of a node fails.
+    /// Every sync of a node fails with EIO
     FailingSync,
-    /// A node's disk is full.
+    /// A node's disk has no room left
     DiskFull,
-    /// A node loses power, several times.
+    /// A node loses power three times, and with it all unsynced data
     PowerCut,
-    /// All nodes lose power at once.
+    /// All nodes lose power at once
     PowerCutAll,
-    /// One bit of a node's files changes.
+    /// One bit of a node's files changes
     BitFlip,
-    /// A file of a node is truncated.
+    /// A file of a node is truncated
     Truncation,
-    /// A node's disk is replaced by an old copy.
+    /// A node's disk is replaced by an old copy
     StaleCopy,
-    /// A node's database is deleted; its identity file stays.
+    /// A node's database is deleted; its identity file stays
     LostDatabase,
-    /// A node comes back with an empty disk: every group changes its members.
+    /// A node comes back with an empty disk: every group changes members
     ReplaceNode,
-    /// A node runs out of file descriptors.
+    /// A node runs out of file descriptors
     NoFiles,
-    /// A node runs out of memory.
+    /// A node runs out of memory
     NoMemory,
-    /// Nothing reaches a node or leaves it, and no connection is refused.
+    /// Nothing reaches a node or leaves it, and no connection is refused
     SilentNode,
-    /// All nodes of a zone are silent, until other nodes have their replicas.
+    /// All nodes of a zone are silent, until other nodes have their replicas
     SilentZone,
-    /// Most nodes of some shards are dead, until the other shards have new replicas.
+    /// Most nodes of some shards are dead, until the other shards have new replicas
     LostMajority,
-    /// No sync of a node returns.
+    /// No sync of a node returns
     HungDisk,
-    /// A node's disk has less room than its reserve.
+    /// A node's disk has less room than its reserve
     DiskNearlyFull,
-    /// A node starts with its disk of an earlier founding.
+    /// A node starts with its disk of an earlier founding
     ForeignDisk,
-    /// A copy of a running node starts at another address.
+    /// A copy of a running node starts at another address
     Clone,
-    /// A node advertises an address at which nothing listens.
+    /// A node advertises an address at which nothing listens
     WrongAddress,
-    /// A node starts without its volume and then with it, while another one is dead.
+    /// A node starts without its volume and then with it, while another one is dead
     MissingVolume,
-    /// Most nodes of some shards are lost, and an operator repairs these shards.
+    /// Most nodes of some shards are lost, and an operator repairs these shards
     Repair,
     /// A lasting fault of [`Profile::Zones`].
+    #[value(skip)]
+    #[serde(untagged)]
     Lasting(Lasting),
+}
+
+/// A fault of the lines or disks that lasts while the cluster has to sell.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, ValueEnum)]
+#[serde(rename_all = "kebab-case")]
+pub enum Lasting {
+    /// Round trips to one zone take up to 600 ms
+    FarZone,
+    /// The line of one zone carries 2 to 4 Mbit/s, and its node has missed an import
+    NarrowLine,
+    /// The line of one zone loses 1 to 5 % of its packets, and its node has missed an import
+    LossyLine,
+    /// The line of a node drops large packets, during an import
+    MtuNode,
+    /// The line of a gateway drops large packets, during an import
+    MtuGateway,
+    /// No packet passes between two nodes
+    CutLink,
+    /// A zone is cut off with its gateway, and an operator follows the advice of the status
+    CutZone,
+    /// All packets from one zone to another are lost
+    CutOneWay,
+    /// Every sync of one node takes up to 2.8 s
+    SlowDisk,
+    /// Every sync of every node takes up to 2.8 s
+    SlowDisks,
 }
 
 /// Where the cluster runs, which decides the kinds of its faults.
@@ -111,10 +136,11 @@ pub enum Profile {
 impl Profile {
     /// Its kinds.
     #[must_use]
-    pub const fn kinds(self) -> &'static [Kind] {
+    pub fn kinds(self) -> Vec<Kind> {
+        let lasting = Lasting::value_variants().iter().copied().map(Kind::Lasting);
         match self {
-            Self::Loopback => &Kind::ALL,
-            Self::Zones => &Kind::IN_ZONES,
+            Self::Loopback => Kind::value_variants().to_vec(),
+            Self::Zones => [Kind::KillNode].into_iter().chain(lasting).collect(),
         }
     }
 }
@@ -156,175 +182,14 @@ enum Target {
 }
 
 impl Kind {
-    /// All kinds of [`Profile::Loopback`].
-    pub const ALL: [Self; 40] = [
-        Self::KillNode,
-        Self::KillGateway,
-        Self::KillAll,
-        Self::PauseNode,
-        Self::StutterNode,
-        Self::RestartNode,
-        Self::RollingRestart,
-        Self::PartitionMinority,
-        Self::PartitionFollower,
-        Self::PartitionMajority,
-        Self::PartitionOneWay,
-        Self::PartitionGateway,
-        Self::PartitionBridge,
-        Self::SlowLinks,
-        Self::LossyLinks,
-        Self::ClockAhead,
-        Self::ClockBehind,
-        Self::ClockDrift,
-        Self::SlowSync,
-        Self::FailingSync,
-        Self::DiskFull,
-        Self::PowerCut,
-        Self::PowerCutAll,
-        Self::BitFlip,
-        Self::Truncation,
-        Self::StaleCopy,
-        Self::LostDatabase,
-        Self::ReplaceNode,
-        Self::NoFiles,
-        Self::NoMemory,
-        Self::SilentNode,
-        Self::SilentZone,
-        Self::LostMajority,
-        Self::HungDisk,
-        Self::DiskNearlyFull,
-        Self::ForeignDisk,
-        Self::Clone,
-        Self::WrongAddress,
-        Self::MissingVolume,
-        Self::Repair,
-    ];
-
-    /// All kinds of [`Profile::Zones`].
-    pub const IN_ZONES: [Self; 11] = [
-        Self::KillNode,
-        Self::Lasting(Lasting::FarZone),
-        Self::Lasting(Lasting::NarrowLine),
-        Self::Lasting(Lasting::LossyLine),
-        Self::Lasting(Lasting::MtuNode),
-        Self::Lasting(Lasting::MtuGateway),
-        Self::Lasting(Lasting::CutLink),
-        Self::Lasting(Lasting::CutZone),
-        Self::Lasting(Lasting::CutOneWay),
-        Self::Lasting(Lasting::SlowDisk),
-        Self::Lasting(Lasting::SlowDisks),
-    ];
-
-    /// The name on the command line and in reports.
+    /// Its name and its description, as the command line has them.
     #[must_use]
-    pub const fn name(self) -> &'static str {
-        match self {
-            Self::KillNode => "kill-node",
-            Self::KillGateway => "kill-gateway",
-            Self::KillAll => "kill-all",
-            Self::PauseNode => "pause-node",
-            Self::StutterNode => "stutter-node",
-            Self::RestartNode => "restart-node",
-            Self::RollingRestart => "rolling-restart",
-            Self::PartitionMinority => "partition-minority",
-            Self::PartitionFollower => "partition-follower",
-            Self::PartitionMajority => "partition-majority",
-            Self::PartitionOneWay => "partition-one-way",
-            Self::PartitionGateway => "partition-gateway",
-            Self::PartitionBridge => "partition-bridge",
-            Self::SlowLinks => "slow-links",
-            Self::LossyLinks => "lossy-links",
-            Self::ClockAhead => "clock-ahead",
-            Self::ClockBehind => "clock-behind",
-            Self::ClockDrift => "clock-drift",
-            Self::SlowSync => "slow-sync",
-            Self::FailingSync => "failing-sync",
-            Self::DiskFull => "disk-full",
-            Self::PowerCut => "power-cut",
-            Self::PowerCutAll => "power-cut-all",
-            Self::BitFlip => "bit-flip",
-            Self::Truncation => "truncation",
-            Self::StaleCopy => "stale-copy",
-            Self::LostDatabase => "lost-database",
-            Self::ReplaceNode => "replace-node",
-            Self::NoFiles => "no-files",
-            Self::NoMemory => "no-memory",
-            Self::SilentNode => "silent-node",
-            Self::SilentZone => "silent-zone",
-            Self::LostMajority => "lost-majority",
-            Self::HungDisk => "hung-disk",
-            Self::DiskNearlyFull => "disk-nearly-full",
-            Self::ForeignDisk => "foreign-disk",
-            Self::Clone => "clone",
-            Self::WrongAddress => "wrong-address",
-            Self::MissingVolume => "missing-volume",
-            Self::Repair => "repair",
-            Self::Lasting(kind) => kind.name(),
-        }
-    }
-
-    /// A one-line description.
-    #[must_use]
-    pub const fn description(self) -> &'static str {
-        match self {
-            Self::KillNode => "SIGKILL to the node that leads the most shards",
-            Self::KillGateway => "SIGKILL to a gateway",
-            Self::KillAll => "SIGKILL to every node",
-            Self::PauseNode => "SIGSTOP to the node that leads the most shards",
-            Self::StutterNode => "SIGSTOP and SIGCONT to a node, in turn",
-            Self::RestartNode => "SIGTERM to a node, which is started again",
-            Self::RollingRestart => "SIGTERM to every node, one after the other",
-            Self::PartitionMinority => {
-                "the node that leads the most shards is cut off from the others; gateways reach all"
-            }
-            Self::PartitionFollower => {
-                "a node that leads fewer shards is cut off from the others; gateways reach all"
-            }
-            Self::PartitionMajority => "all nodes are cut off from each other; gateways reach all",
-            Self::PartitionOneWay => {
-                "messages from one node to the others are lost, or those to it; gateways reach all"
-            }
-            Self::PartitionGateway => "a gateway and a node are cut off from each other",
-            Self::PartitionBridge => "two nodes are cut off from each other; both reach the third",
-            Self::SlowLinks => "all connections are slow and have little bandwidth",
-            Self::LossyLinks => "connections are reset or half closed, again and again",
-            Self::ClockAhead => "a node's clock jumps ahead, by up to two years",
-            Self::ClockBehind => "a node's clock jumps back, by up to two years",
-            Self::ClockDrift => "clocks run up to a tenth faster and slower, monotonic ones too",
-            Self::SlowSync => "every sync of a node takes up to a quarter of a second more",
-            Self::FailingSync => "every sync of a node fails with EIO",
-            Self::DiskFull => "a node's disk has no room left",
-            Self::PowerCut => "a node loses power three times, and with it all unsynced data",
-            Self::PowerCutAll => "all nodes lose power at once",
-            Self::BitFlip => "one bit of a node's files changes",
-            Self::Truncation => "a file of a node is truncated",
-            Self::StaleCopy => "a node's disk is replaced by an old copy",
-            Self::LostDatabase => "a node's database is deleted; its identity file stays",
-            Self::ReplaceNode => {
-                "a node comes back with an empty disk: every group changes members"
-            }
-            Self::NoFiles => "a node runs out of file descriptors",
-            Self::NoMemory => "a node runs out of memory",
-            Self::SilentNode => "nothing reaches a node or leaves it, and no connection is refused",
-            Self::SilentZone => {
-                "all nodes of a zone are silent, until other nodes have their replicas"
-            }
-            Self::LostMajority => {
-                "most nodes of some shards are dead, until the other shards have new replicas"
-            }
-            Self::HungDisk => "no sync of a node returns",
-            Self::DiskNearlyFull => "a node's disk has less room than its reserve",
-            Self::ForeignDisk => "a node starts with its disk of an earlier founding",
-            Self::Clone => "a copy of a running node starts at another address",
-            Self::WrongAddress => "a node advertises an address at which nothing listens",
-            Self::MissingVolume => {
-                "a node starts without its volume and then with it, while another one is dead"
-            }
-            Self::Repair => {
-                "most nodes of some shards are lost, and an operator repairs these shards"
-            }
-            Self::Lasting(kind) => kind.description(),
-        }
+    pub fn value(self) -> PossibleValue {
+        let value = match self {
+            Self::Lasting(kind) => kind.to_possible_value(),
+            kind => kind.to_possible_value(),
+        };
+        value.expect("every other kind is a value")
     }
 
     /// What it needs from the machine.
@@ -499,7 +364,7 @@ pub(crate) const HEALS_LAST: u8 = 2;
 
 impl fmt::Display for Kind {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.pad(self.name())
+        f.pad(self.value().get_name())
     }
 }
 
@@ -507,52 +372,44 @@ impl FromStr for Kind {
     type Err = anyhow::Error;
 
     fn from_str(name: &str) -> anyhow::Result<Self> {
-        let named = Self::ALL
-            .into_iter()
-            .chain(Self::IN_ZONES)
-            .find(|kind| kind.name() == name);
+        let mut kinds = Profile::value_variants()
+            .iter()
+            .flat_map(|profile| profile.kinds());
+        let named = kinds.find(|kind| kind.to_string() == name);
         named.with_context(|| format!("{name:?} is not a kind of fault; --list names them"))
     }
-}
-
-/// Reads `a,b,c`.
-///
-/// # Errors
-/// A name is no kind, or there is none.
-pub fn parse_list(list: &str) -> anyhow::Result<Vec<Kind>> {
-    let kinds: Vec<Kind> = list.split(',').map(str::parse).collect::<Result<_, _>>()?;
-    if kinds.is_empty() {
-        bail!("the list of kinds is empty");
-    }
-    Ok(kinds)
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use std::collections::BTreeSet;
-
     use super::*;
 
     #[test]
-    fn every_kind_is_listed_once_and_found_by_its_name() {
-        let names: BTreeSet<&str> = Kind::ALL.iter().map(|kind| kind.name()).collect();
-        assert_eq!(names.len(), Kind::ALL.len());
-        for kind in Kind::ALL.into_iter().chain(Kind::IN_ZONES) {
-            assert_eq!(kind.name().parse::<Kind>().unwrap(), kind);
+    fn every_kind_has_one_name_on_the_command_line_and_in_reports() {
+        for kind in [Profile::Loopback, Profile::Zones]
+            .map(Profile::kinds)
+            .concat()
+        {
+            assert_eq!(kind.to_string().parse::<Kind>().unwrap(), kind);
+            assert_eq!(serde_json::to_value(kind).unwrap(), kind.to_string());
         }
-        assert!(parse_list("kill-node,earthquake").is_err());
+        assert!("earthquake".parse::<Kind>().is_err());
     }
 
     #[test]
     fn mixing_is_mutual_and_leaves_only_faults_of_the_whole_cluster_alone() {
-        for a in Kind::ALL {
+        for a in Profile::Loopback.kinds() {
             assert!(!a.mixes_with(a), "{a} with itself");
-            for b in Kind::ALL {
+            for b in Profile::Loopback.kinds() {
                 assert_eq!(a.mixes_with(b), b.mixes_with(a), "{a} and {b}");
             }
-            let partners = Kind::ALL.iter().filter(|b| a.mixes_with(**b)).count();
+            let partners = Profile::Loopback
+                .kinds()
+                .iter()
+                .filter(|b| a.mixes_with(**b))
+                .count();
             assert!(
                 partners >= 5 || a.target() == Target::Cluster,
                 "{a} mixes with {partners} kinds only"
@@ -564,7 +421,8 @@ mod tests {
 
     #[test]
     fn one_disk_is_lost_at_a_time() {
-        let lost: Vec<Kind> = Kind::ALL
+        let lost: Vec<Kind> = Profile::Loopback
+            .kinds()
             .into_iter()
             .filter(|kind| kind.target() == Target::Disk)
             .collect();
@@ -578,7 +436,7 @@ mod tests {
 
     #[test]
     fn a_node_can_be_replaced_during_any_fault_of_other_nodes() {
-        for kind in Kind::ALL {
+        for kind in Profile::Loopback.kinds() {
             if matches!(kind.target(), Target::Node | Target::Fleet) {
                 assert!(Kind::ReplaceNode.mixes_with(kind), "{kind}");
                 // Healed in the order of injection: a process that both have stopped is started once.

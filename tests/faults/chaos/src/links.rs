@@ -12,13 +12,14 @@ use std::{
     collections::BTreeMap,
     net::SocketAddr,
     sync::{
-        Arc, Mutex, RwLock,
+        Arc,
         atomic::{AtomicU64, Ordering},
     },
     time::Duration,
 };
 
 use anyhow::Context as _;
+use parking_lot::{Mutex, RwLock};
 use quorate_link::{Env, TaskHandle};
 use rand::{SeedableRng as _, rngs::StdRng};
 use tokio::{
@@ -50,17 +51,17 @@ pub struct Quality {
     pub is_access_line: bool,
 }
 
-/// Counters over all links.
-#[derive(Debug, Default)]
-pub struct LinkCounters {
-    pub(crate) held: AtomicU64,
-    pub(crate) chunks_delayed: AtomicU64,
-    pub(crate) resets: AtomicU64,
-    pub(crate) half_closes: AtomicU64,
-    pub(crate) broken: AtomicU64,
-}
+/// A direction in which nothing gets through.
+pub const CUT: Quality = Quality {
+    cut: true,
+    delay: Duration::ZERO,
+    jitter: Duration::ZERO,
+    bytes_per_second: None,
+    breaks: 0,
+    is_access_line: false,
+};
 
-/// The values of [`LinkCounters`] at one time.
+/// Counters over all links.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LinkCounts {
     /// Chunks and connections that had to wait for a cut to end.
@@ -73,21 +74,6 @@ pub struct LinkCounts {
     pub half_closes: u64,
     /// Connections that were reset by [`Links::break_all`].
     pub broken: u64,
-}
-
-impl LinkCounters {
-    /// The values so far.
-    #[must_use]
-    pub fn read(&self) -> LinkCounts {
-        let read = |counter: &AtomicU64| counter.load(Ordering::Relaxed);
-        LinkCounts {
-            held: read(&self.held),
-            chunks_delayed: read(&self.chunks_delayed),
-            resets: read(&self.resets),
-            half_closes: read(&self.half_closes),
-            broken: read(&self.broken),
-        }
-    }
 }
 
 impl LinkCounts {
@@ -117,14 +103,14 @@ pub(crate) struct Shared {
     changed: watch::Sender<u64>,
     /// Incremented to reset all open connections.
     broken: watch::Sender<u64>,
-    pub(crate) counters: LinkCounters,
+    pub(crate) counters: Mutex<LinkCounts>,
     pub(crate) env: Env,
     random: Mutex<StdRng>,
 }
 
 impl Shared {
     pub(crate) fn quality(&self, from: Endpoint, to: Endpoint) -> Quality {
-        let rules = self.rules.read().expect("no holder of the rules panics");
+        let rules = self.rules.read();
         rules.get(&(from, to)).copied().unwrap_or_default()
     }
 
@@ -132,7 +118,7 @@ impl Shared {
     pub(crate) async fn until_open(&self, from: Endpoint, to: Endpoint) {
         let mut changed = self.changed.subscribe();
         if self.quality(from, to).cut {
-            self.counters.held.fetch_add(1, Ordering::Relaxed);
+            self.counters.lock().held += 1;
         }
         while self.quality(from, to).cut {
             // The sender is part of `self`, so this cannot fail.
@@ -140,15 +126,6 @@ impl Shared {
                 break;
             }
         }
-    }
-
-    pub(crate) fn random<T>(&self, draw: impl FnOnce(&mut StdRng) -> T) -> T {
-        draw(
-            &mut self
-                .random
-                .lock()
-                .expect("no holder of the generator panics"),
-        )
     }
 
     pub(crate) fn breaks(&self) -> watch::Receiver<u64> {
@@ -174,7 +151,7 @@ impl Links {
                 moved: RwLock::default(),
                 changed: watch::Sender::new(0),
                 broken: watch::Sender::new(0),
-                counters: LinkCounters::default(),
+                counters: Mutex::default(),
                 env,
                 random: Mutex::new(StdRng::seed_from_u64(seed)),
             }),
@@ -217,15 +194,12 @@ impl Links {
 
     /// Forwards new connections to `listens_at`, if their proxy was opened for `listened_at`.
     pub fn redirect(&self, listened_at: SocketAddr, listens_at: SocketAddr) {
-        let mut moved = self.shared.moved.write().expect("no holder panics");
-        moved.insert(listened_at, listens_at);
+        self.shared.moved.write().insert(listened_at, listens_at);
     }
 
     /// Sets the conditions from one process to another.
     pub fn set(&self, from: Endpoint, to: Endpoint, quality: Quality) {
-        let mut rules = self.shared.rules.write().expect("no holder panics");
-        rules.insert((from, to), quality);
-        drop(rules);
+        self.shared.rules.write().insert((from, to), quality);
         self.shared.changed.send_modify(|version| *version += 1);
     }
 
@@ -237,7 +211,7 @@ impl Links {
 
     /// Removes all rules.
     pub fn heal(&self) {
-        self.shared.rules.write().expect("no holder panics").clear();
+        self.shared.rules.write().clear();
         self.shared.changed.send_modify(|version| *version += 1);
     }
 
@@ -254,7 +228,7 @@ impl Links {
     /// The counters so far.
     #[must_use]
     pub fn counters(&self) -> LinkCounts {
-        self.shared.counters.read()
+        *self.shared.counters.lock()
     }
 }
 
@@ -269,12 +243,7 @@ impl Drop for Links {
 
 async fn connect(shared: Arc<Shared>, ends: Ends, from: TcpStream, node_listens_at: SocketAddr) {
     let mut broken = shared.breaks();
-    let moved = shared
-        .moved
-        .read()
-        .expect("no holder panics")
-        .get(&node_listens_at)
-        .copied();
+    let moved = shared.moved.read().get(&node_listens_at).copied();
     let open = async {
         // A connection needs both directions.
         shared.until_open(ends.from, ends.to).await;

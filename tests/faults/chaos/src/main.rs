@@ -15,12 +15,12 @@ use std::{
     time::Duration,
 };
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use clap::{Parser, value_parser};
 use quorate_chaos::{
     capabilities::Capabilities,
     events::Event,
-    kind::{self, Kind, Profile},
+    kind::{Kind, Profile},
     report::{Report, RunReport, events_of, zones_table},
     run::{RunOptions, run},
     schedule::Schedule,
@@ -79,8 +79,8 @@ struct Options {
     scheme: Option<String>,
 
     /// Only these kinds, such as kill-node,power-cut
-    #[arg(long, value_parser = kind_list)]
-    kinds: Option<Kinds>,
+    #[arg(long, value_delimiter = ',', value_parser = str::parse::<Kind>)]
+    kinds: Option<Vec<Kind>>,
 
     /// What else happens during the faults, such as rules,pepper; without a value, nothing [default: all, unless --kinds is given]
     #[arg(long, value_enum, value_delimiter = ',', num_args = 0..)]
@@ -165,7 +165,7 @@ impl Options {
 
     /// Refuses what the profile would ignore.
     fn validate(&self) -> anyhow::Result<()> {
-        for kind in self.kinds.iter().flat_map(|kinds| &kinds.0) {
+        for kind in self.kinds.iter().flatten() {
             ensure!(
                 self.profile.kinds().contains(kind),
                 "{kind} is a kind of another --profile; --list names those of this one"
@@ -189,27 +189,8 @@ impl Options {
     }
 }
 
-#[derive(Clone, Debug)]
-struct Kinds(Vec<Kind>);
-
-fn kind_list(list: &str) -> anyhow::Result<Kinds> {
-    kind::parse_list(list).map(Kinds)
-}
-
 fn duration(text: &str) -> anyhow::Result<Duration> {
-    let split = text
-        .find(|c: char| !c.is_ascii_digit())
-        .unwrap_or(text.len());
-    let (number, unit) = text.split_at(split);
-    let number: u64 = number
-        .parse()
-        .context("a duration is a number and s, m or h, such as 90s")?;
-    match unit {
-        "s" => Ok(Duration::from_secs(number)),
-        "m" => Ok(Duration::from_secs(number * 60)),
-        "h" => Ok(Duration::from_secs(number * 3600)),
-        _ => bail!("{unit:?} is not a unit: use s, m or h"),
-    }
+    Ok(text.parse::<jiff::SignedDuration>()?.try_into()?)
 }
 
 fn main() -> ExitCode {
@@ -312,16 +293,16 @@ fn chaos(options: &Options) -> anyhow::Result<()> {
 fn possible(
     options: &Options,
     capabilities: &Capabilities,
-) -> anyhow::Result<(Vec<Kind>, BTreeMap<String, String>)> {
+) -> anyhow::Result<(Vec<Kind>, BTreeMap<Kind, String>)> {
     let asked = options.kinds.clone();
-    let asked = asked.map_or(options.profile.kinds().to_vec(), |kinds| kinds.0);
+    let asked = asked.unwrap_or_else(|| options.profile.kinds());
     let (mut kinds, mut missing) = (Vec::new(), BTreeMap::new());
     for kind in asked {
         match capabilities.missing(kind) {
             None => kinds.push(kind),
             Some(why) => {
                 println!("not possible here: {kind}: {why}");
-                missing.insert(kind.name().to_owned(), why.to_owned());
+                missing.insert(kind, why.to_owned());
             }
         }
     }
@@ -483,7 +464,7 @@ fn finish(
 }
 
 /// Whether a run without a failure has also tried what it should and met the time limits.
-fn verdict(options: &Options, run: &RunReport, never: &[&str]) -> anyhow::Result<()> {
+fn verdict(options: &Options, run: &RunReport, never: &[String]) -> anyhow::Result<()> {
     ensure!(
         never.is_empty() || options.steps.is_some() || options.allow_missing,
         "{} kinds did not come up; use a longer --duration, or accept it with --steps or --allow-missing",
@@ -500,54 +481,22 @@ fn verdict(options: &Options, run: &RunReport, never: &[&str]) -> anyhow::Result
 
 fn list(profile: Profile, capabilities: &Capabilities) {
     let is_terminal = std::io::stdout().is_terminal();
-    for &kind in profile.kinds() {
+    for kind in profile.kinds() {
         let possible = match capabilities.missing(kind) {
             None if is_terminal => String::new(),
             None => " (possible)".to_owned(),
             Some(why) => format!(" (not possible here: {why})"),
         };
-        println!("{kind:<20} {}{possible}", kind.description());
+        let description = kind.value().get_help().cloned().unwrap_or_default();
+        println!("{kind:<20} {description}{possible}");
     }
 }
 
 /// The command that repeats a run.
 fn replay_line(options: &Options, seed: u64) -> String {
-    let mut flags = format!(
-        "--seed {seed} --duration {}s --nodes {} --round {} --clients {} --interval {} --fill {}",
-        options.duration.as_secs(),
-        options.nodes,
-        options.round,
-        options.clients,
-        options.interval,
-        options.fill
-    );
-    if options.profile == Profile::Zones {
-        flags += " --profile zones";
-    }
-    if let Some(scheme) = &options.scheme {
-        flags += &format!(" --scheme {scheme}");
-    }
-    if let Some(steps) = options.steps {
-        flags += &format!(" --steps {steps}");
-    }
-    if let Some(kinds) = &options.kinds {
-        let names: Vec<&str> = kinds.0.iter().map(|kind| kind.name()).collect();
-        flags += &format!(" --kinds {}", names.join(","));
-    }
-    if let Some(events) = &options.events {
-        let names: Vec<String> = events.iter().map(Event::to_string).collect();
-        flags += format!(" --events {}", names.join(",")).trim_end();
-    }
-    if options.alone {
-        flags += " --alone";
-    }
-    if options.operations {
-        flags += " --operations";
-    }
-    if options.allow_missing {
-        flags += " --allow-missing";
-    }
-    format!("make chaos CHAOS_FLAGS='{flags}'")
+    let drawn = options.seed.is_none().then(|| format!("--seed {seed}"));
+    let flags = Vec::from_iter(env::args().skip(1).chain(drawn));
+    format!("make chaos CHAOS_FLAGS='{}'", flags.join(" "))
 }
 
 /// The commit of the work tree; empty outside a checkout.
@@ -555,12 +504,8 @@ fn commit() -> String {
     let described = Command::new("git")
         .args(["describe", "--always", "--dirty"])
         .output();
-    match described {
-        Ok(output) if output.status.success() => {
-            String::from_utf8_lossy(&output.stdout).trim().to_owned()
-        }
-        _ => String::new(),
-    }
+    let printed = described.map(|output| output.stdout).unwrap_or_default();
+    String::from_utf8_lossy(&printed).trim().to_owned()
 }
 
 #[cfg(test)]
@@ -572,26 +517,6 @@ mod tests {
     fn options(flags: &str) -> Options {
         let flags = flags.split_whitespace();
         Options::try_parse_from(["quorate-chaos"].into_iter().chain(flags)).unwrap()
-    }
-
-    #[test]
-    fn the_command_that_repeats_a_run_has_all_its_options() {
-        let shaped = "--seed 7 --duration 61s --nodes 9 --kinds kill-node,bit-flip --alone --operations --steps 3 --round 4 \
-                      --clients 5 --interval 6 --fill 8 --allow-missing --events rules,archiver";
-        for flags in [
-            shaped,
-            "--events --alone",
-            "--profile zones --kinds cut-zone",
-            "",
-        ] {
-            let asked = Options {
-                seed: Some(7),
-                ..options(flags)
-            };
-            let line = replay_line(&asked, 7);
-            let again = line.split('\'').nth(1).unwrap();
-            assert_eq!(format!("{:?}", options(again)), format!("{asked:?}"));
-        }
     }
 
     #[test]
@@ -629,7 +554,7 @@ mod tests {
     #[test]
     fn a_requested_kind_must_come_up() {
         let run = RunReport::default();
-        let never = ["bit-flip"];
+        let never = ["bit-flip".to_owned()];
         assert!(verdict(&options(""), &run, &never).is_err());
         assert!(verdict(&options("--steps 3"), &run, &never).is_ok());
         assert!(verdict(&options("--allow-missing"), &run, &never).is_ok());

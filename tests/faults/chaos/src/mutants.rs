@@ -9,7 +9,7 @@ use std::{
     collections::BTreeMap,
     env, fs,
     path::{Path, PathBuf},
-    process::{Child, Command},
+    process::Command,
 };
 
 use anyhow::{Context as _, ensure};
@@ -68,16 +68,9 @@ pub(crate) fn plant(options: &Options) -> anyhow::Result<()> {
     ensure!(!pairs.is_empty(), "bugs that chaos runs can find: {known}");
     let work_dir = env::temp_dir().join(volume::run_directory_prefix() + "mutants");
     fs::create_dir_all(&work_dir)?;
-    let hunt = Hunt { options, work_dir };
-    let done = hunt.all(&pairs);
-    fs::remove_dir_all(&hunt.work_dir)?;
+    let done = hunt(&pairs, options, &work_dir);
+    fs::remove_dir_all(&work_dir)?;
     done
-}
-
-struct Hunt<'o> {
-    options: &'o Options,
-    /// Directory for the reports of the runs.
-    work_dir: PathBuf,
 }
 
 /// A finished run.
@@ -87,81 +80,71 @@ struct Ended {
     kept: PathBuf,
 }
 
-impl Hunt<'_> {
-    fn all(&self, pairs: &[(&str, Kind)]) -> anyhow::Result<()> {
-        let mut table = "| bug | kind | steps | seconds | finding |\n".to_owned();
-        table += "|---|---|---|---|---|";
-        let mut wrong = Vec::new();
-        let mut steps_by_kind: BTreeMap<Kind, usize> = BTreeMap::new();
-        for &(bug, kind) in pairs {
-            println!("{kind} with {bug}; repeat with: make chaos-mutants BUG={bug}");
-            let ended = self.run(kind, STEPS_MAX, Some(bug))?;
-            let (steps, seconds) = (ended.steps(), ended.report.seconds);
-            let broken = broken_guarantee(&ended.report.failure).filter(|_| steps > 0);
-            let finding = broken.as_deref().unwrap_or("nothing");
-            table += &format!("\n| `{bug}` | `{kind}` | {steps} | {seconds} | {finding} |");
-            if broken.is_some() {
-                fs::remove_dir_all(&ended.kept)?;
-                let most = steps_by_kind.entry(kind).or_default();
-                *most = steps.max(*most);
-            } else {
-                wrong.push(format!("{bug} was not found. {}", ended.report.failure));
-            }
+/// `work_dir` gets the reports of the runs.
+fn hunt(pairs: &[(&str, Kind)], options: &Options, work_dir: &Path) -> anyhow::Result<()> {
+    let mut table = "| bug | kind | steps | seconds | finding |\n".to_owned();
+    table += "|---|---|---|---|---|";
+    let mut wrong = Vec::new();
+    let mut steps_by_kind: BTreeMap<Kind, usize> = BTreeMap::new();
+    for &(bug, kind) in pairs {
+        println!("{kind} with {bug}; repeat with: make chaos-mutants BUG={bug}");
+        let ended = run(kind, STEPS_MAX, Some(bug), options, work_dir)?;
+        let (steps, seconds) = (ended.steps(), ended.report.seconds);
+        let broken = broken_guarantee(&ended.report.failure).filter(|_| steps > 0);
+        let finding = broken.as_deref().unwrap_or("nothing");
+        table += &format!("\n| `{bug}` | `{kind}` | {steps} | {seconds} | {finding} |");
+        if broken.is_some() {
+            fs::remove_dir_all(&ended.kept)?;
+            let most = steps_by_kind.entry(kind).or_default();
+            *most = steps.max(*most);
+        } else {
+            wrong.push(format!("{bug} was not found. {}", ended.report.failure));
         }
-        for (kind, steps) in steps_by_kind {
-            println!("{kind} without a bug");
-            let failure = self.run(kind, steps, None)?.report.failure;
-            if !failure.is_empty() {
-                wrong.push(format!("{kind} fails without a bug: {failure}"));
-            }
-        }
-        println!("{table}");
-        ensure!(wrong.is_empty(), "{}", wrong.join("\n"));
-        Ok(())
     }
+    for (kind, steps) in steps_by_kind {
+        println!("{kind} without a bug");
+        let failure = run(kind, steps, None, options, work_dir)?.report.failure;
+        if !failure.is_empty() {
+            wrong.push(format!("{kind} fails without a bug: {failure}"));
+        }
+    }
+    println!("{table}");
+    ensure!(wrong.is_empty(), "{}", wrong.join("\n"));
+    Ok(())
+}
 
-    fn run(&self, kind: Kind, steps: usize, bug: Option<&str>) -> anyhow::Result<Ended> {
-        let name = format!("{kind}-{}.json", bug.unwrap_or("sound"));
-        let path = self.work_dir.join(name);
-        let mut child = self.start(kind, steps, bug, &path)?;
-        let kept = format!("{}{}-run", volume::PREFIX, child.id());
-        // The report has the result.
-        child.wait()?;
-        let report = Report::load(&path)?.runs.pop();
-        Ok(Ended {
-            report: report.with_context(|| format!("a run of {kind} did not begin"))?,
-            kept: env::temp_dir().join(kept),
-        })
+fn run(
+    kind: Kind,
+    steps: usize,
+    bug: Option<&str>,
+    options: &Options,
+    work_dir: &Path,
+) -> anyhow::Result<Ended> {
+    let path = work_dir.join(format!("{kind}-{}.json", bug.unwrap_or("sound")));
+    let (seed, clients, interval) = (
+        options.seed.unwrap_or(SEED),
+        options.clients,
+        options.interval,
+    );
+    let flags = format!(
+        "--alone --allow-slow --round 1 --kinds {kind} --steps {steps} --seed {seed} --clients {clients} --interval {interval}"
+    );
+    let mut chaos = Command::new(env::current_exe()?);
+    chaos.args(flags.split(' ')).arg("--report").arg(&path);
+    if let Some(program) = &options.program {
+        chaos.arg("--program").arg(program);
     }
-
-    fn start(
-        &self,
-        kind: Kind,
-        steps: usize,
-        bug: Option<&str>,
-        report: &Path,
-    ) -> anyhow::Result<Child> {
-        let options = self.options;
-        let seed = options.seed.unwrap_or(SEED);
-        let mut chaos = Command::new(env::current_exe()?);
-        chaos
-            .args(["--alone", "--allow-slow", "--round", "1"])
-            .args(["--kinds", kind.name()])
-            .args(["--steps", &steps.to_string()])
-            .args(["--seed", &seed.to_string()])
-            .args(["--clients", &options.clients.to_string()])
-            .args(["--interval", &options.interval.to_string()])
-            .arg("--report")
-            .arg(report);
-        if let Some(program) = &options.program {
-            chaos.arg("--program").arg(program);
-        }
-        match bug {
-            Some(bug) => chaos.env(VARIABLE, bug),
-            None => chaos.env_remove(VARIABLE),
-        };
-        Ok(chaos.spawn()?)
-    }
+    chaos
+        .env_remove(VARIABLE)
+        .envs(bug.map(|bug| (VARIABLE, bug)));
+    let mut child = chaos.spawn()?;
+    // The report has the result.
+    child.wait()?;
+    let report = Report::load(&path)?.runs.pop();
+    Ok(Ended {
+        report: report.with_context(|| format!("a run of {kind} did not begin"))?,
+        kept: env::temp_dir().join(format!("{}{}-run", volume::PREFIX, child.id())),
+    })
 }
 
 impl Ended {

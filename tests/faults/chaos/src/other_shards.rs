@@ -10,7 +10,7 @@ use std::{
     time::Duration,
 };
 
-use quorate_harness::checker::Summary;
+use quorate_harness::history::Summary;
 
 use crate::kind::Kind;
 

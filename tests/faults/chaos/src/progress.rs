@@ -6,21 +6,18 @@ pub(crate) mod sellers;
 use std::{collections::BTreeSet, sync::Arc, time::Duration};
 
 use anyhow::Context as _;
-use quorate_client::{StockClient, Terminal};
+use quorate_client::Terminal;
 use quorate_harness::{
     cluster::{Cluster, SITES},
     recorder::Recorder,
 };
-use quorate_proto::{
-    admin::{Health, ShardStatus},
-    v1::GetStockRequest,
-};
+use quorate_proto::admin::{Health, ShardStatus};
 
 use crate::{
     replicas::Replicas,
     report::{GAP_MS_MAX, ProgressReport},
     run::millis,
-    testbed::{GATEWAYS, Testbed},
+    testbed::{GATEWAYS, Testbed, holds_within},
 };
 use sellers::Sellers;
 
@@ -29,7 +26,6 @@ const STALL_MAX: Duration = Duration::from_millis(6 * GAP_MS_MAX);
 /// The cluster waits a minute before it replaces a node, and then copies a few replicas at a time.
 const REPAIR_TIME_MAX: Duration = Duration::from_secs(240);
 const CALL_TIME_MAX: Duration = Duration::from_secs(20);
-const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// The progress of all shards during one step.
 pub(crate) struct Progress {
@@ -53,7 +49,8 @@ impl Progress {
             sites.push((stock(&terminal).await?.shard, terminal));
         }
         Ok(Self {
-            sellers: Sellers::start(cluster, recorder).await?,
+            sellers: Sellers::start(cluster, recorder, 1, |client| cluster.terminal(client))
+                .await?,
             replicas: Replicas::of(&cluster.await_whole().await?),
             sites,
             report: ProgressReport::default(),
@@ -161,8 +158,7 @@ struct Stock {
 }
 
 async fn stock(terminal: &Terminal) -> anyhow::Result<Stock> {
-    let stock = terminal.read(GetStockRequest {}, StockClient::get_stock, CALL_TIME_MAX);
-    let stock = stock.await?;
+    let stock = terminal.stock(CALL_TIME_MAX).await?;
     Ok(Stock {
         shard: stock
             .position
@@ -182,20 +178,4 @@ async fn is_delivered(cluster: &Cluster, until: Duration) -> bool {
         let mut data = status.shards.iter().filter(|shard| shard.shard != 0);
         data.all(has_delivered)
     })
-}
-
-/// Whether a condition comes to hold within this time.
-pub(crate) async fn holds_within(
-    cluster: &Cluster,
-    limit: Duration,
-    mut holds: impl AsyncFnMut() -> bool,
-) -> bool {
-    let deadline = cluster.env.monotonic() + limit;
-    while !holds().await {
-        if cluster.env.monotonic() > deadline {
-            return false;
-        }
-        cluster.env.sleep(POLL_INTERVAL).await;
-    }
-    true
 }

@@ -3,8 +3,6 @@
 //!
 //! * [`run`]: one run, its steps, and the limits that it exceeded; [`spread`]: percentiles.
 //! * [`zones`]: the steps and the page of runs in zones.
-//!
-//! The file has a line for each kind and each step, so that diffs are readable.
 
 mod run;
 mod spread;
@@ -17,14 +15,11 @@ use std::{
 };
 
 use anyhow::Context as _;
-use quorate_harness::targets::Targets;
+use quorate_harness::{results, targets::Targets};
 use serde::{Deserialize, Serialize};
 
 pub use self::{
-    run::{
-        Counts, GAP_MS_MAX, OTHERS_KEPT_PERCENT_MIN, ProgressReport, RECOVERY_MS_MAX, RunReport,
-        SILENCE_MS_P99_MAX, StepReport,
-    },
+    run::{Counts, GAP_MS_MAX, ProgressReport, RunReport, SILENCE_MS_P99_MAX, StepReport},
     spread::Spread,
     zones::{Invariant, LastingReport, Stop, zones_table},
 };
@@ -165,12 +160,8 @@ impl Report {
     /// # Errors
     /// The file is not such a report.
     pub fn load(path: &Path) -> anyhow::Result<Self> {
-        match fs::read_to_string(path) {
-            Ok(text) => serde_json::from_str(&text)
-                .with_context(|| format!("{} is not a report of this format", path.display())),
-            Err(error) if error.kind() == std::io::ErrorKind::NotFound => Ok(Self::default()),
-            Err(error) => Err(error).with_context(|| path.display().to_string()),
-        }
+        let name = path.file_stem().context("a report needs a name")?;
+        results::read(path.parent().unwrap_or(path), &name.to_string_lossy())
     }
 
     /// Adds a finished run and recomputes all sums.
@@ -190,11 +181,11 @@ impl Report {
             self.totals.failed += usize::from(!run.failure.is_empty());
             self.totals.faults += run.steps.iter().map(|step| step.kinds.len()).sum::<usize>();
         }
-        for kind in Kind::ALL {
+        for kind in Profile::Loopback.kinds() {
             let steps = self.runs.iter().flat_map(|run| &run.steps);
             let known = KindReport::of(kind, steps.filter(|step| step.lasting.is_none()));
             if known.alone + known.mixed > 0 {
-                self.kinds.insert(kind.name().to_owned(), known);
+                self.kinds.insert(kind.to_string(), known);
             }
         }
     }
@@ -265,18 +256,10 @@ impl Report {
 
     /// The targets over all runs. One that no step has measured is left out.
     fn targets(&self) -> Targets {
-        let steps = || self.runs.iter().flat_map(|run| &run.steps);
+        let steps = Vec::from_iter(self.runs.iter().flat_map(|run| &run.steps));
         let mut targets = self.common_targets();
-        let deaths = steps().filter(|step| step.kills_a_leader_alone());
-        let silence = Spread::of(deaths.flat_map(StepReport::known_silences).collect());
-        if silence.count > 0 {
-            targets.add(
-                &format!("a shard grants again within {SILENCE_MS_P99_MAX} ms of its leader's death (p99)"),
-                &format!("{} ms, {} of {} shards", silence.p99, if silence.count < 100 { "the slowest" } else { "p99" }, silence.count),
-                silence.p99 <= SILENCE_MS_P99_MAX,
-            );
-        }
-        let gaps: Vec<u64> = steps().filter_map(|step| step.progress.gap_ms).collect();
+        run::add_limits(&steps, &mut targets);
+        let gaps = Vec::from_iter(steps.iter().filter_map(|step| step.progress.gap_ms));
         if let Some(longest) = gaps.iter().max() {
             let slow = gaps.iter().filter(|ms| **ms > GAP_MS_MAX).count();
             targets.add(
@@ -288,50 +271,7 @@ impl Report {
                 slow == 0,
             );
         }
-        if let Some(longest) = steps().map(|step| step.recovery_ms).max() {
-            let slow = steps().filter(|step| step.recovery_ms > RECOVERY_MS_MAX);
-            let (slow, all) = (slow.count(), steps().count());
-            targets.add(
-                &format!("goodput recovers within {RECOVERY_MS_MAX} ms"),
-                &format!("later in {slow} of {all} steps, at most {longest} ms"),
-                slow == 0,
-            );
-        }
-        if let Some(kept) = steps().filter_map(|step| step.others_kept_percent).min() {
-            targets.add(
-                &format!("other shards keep {OTHERS_KEPT_PERCENT_MIN} % of their rate"),
-                &format!("at least {kept} %"),
-                kept >= OTHERS_KEPT_PERCENT_MIN,
-            );
-        }
         targets
-    }
-
-    /// JSON with one line for each kind and each step.
-    fn to_json(&self) -> anyhow::Result<String> {
-        let mut kinds = Vec::new();
-        for (name, kind) in &self.kinds {
-            let (name, kind) = (serde_json::to_string(name)?, serde_json::to_string(kind)?);
-            kinds.push(format!("{name}: {kind}"));
-        }
-        let mut runs = Vec::new();
-        for run in &self.runs {
-            let steps: Result<Vec<String>, _> =
-                run.steps.iter().map(serde_json::to_string).collect();
-            let about = RunReport {
-                steps: Vec::new(),
-                ..run.clone()
-            };
-            let about = serde_json::to_string(&about)?;
-            let about = about.strip_suffix("[]}").context("steps come last")?;
-            runs.push(format!("{about}[\n{}\n]}}", steps?.join(",\n")));
-        }
-        Ok(format!(
-            "{{\n\"totals\": {},\n\"kinds\": {{\n{}\n}},\n\"runs\": [\n{}\n]\n}}\n",
-            serde_json::to_string(&self.totals)?,
-            kinds.join(",\n"),
-            runs.join(",\n")
-        ))
     }
 
     /// Writes the JSON file and the Markdown page next to it, each atomically.
@@ -344,10 +284,9 @@ impl Report {
         }
         // The JSON file holds the earlier runs too, so it is replaced atomically.
         let draft = path.with_extension("new");
-        fs::write(&draft, self.to_json()?)?;
+        fs::write(&draft, serde_json::to_string_pretty(self)?)?;
         fs::rename(draft, path.with_extension("json"))?;
-        quorate_harness::results::write_page(&path.with_extension("md"), &self.to_markdown())?;
-        Ok(())
+        results::write_page(&path.with_extension("md"), &self.to_markdown())
     }
 }
 
@@ -406,19 +345,6 @@ mod tests {
         assert_eq!(killed.others_kept_percent, Some(91));
         assert!(report.runs[0].missed.is_empty());
         assert_eq!(report.runs[1].counts.not_measured, 2);
-    }
-
-    #[test]
-    fn a_step_is_a_line() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("report.json");
-        saved(&path);
-        let json = fs::read_to_string(&path).unwrap();
-        let steps = json.lines().filter(|line| line.starts_with("{\"kinds\":"));
-        assert_eq!(steps.count(), 4);
-        assert!(json.lines().count() < 20, "{json}");
-        let empty = Report::default().to_json().unwrap();
-        assert!(serde_json::from_str::<Report>(&empty).is_ok(), "{empty}");
     }
 
     #[test]

@@ -15,12 +15,13 @@ use std::{
 use anyhow::{Context as _, ensure};
 use futures_util::{
     FutureExt as _,
-    future::{LocalBoxFuture, join},
+    future::{LocalBoxFuture, OptionFuture, join},
 };
 use quorate_client::AdminClient;
 use quorate_harness::{
-    checker::{AnyHistory, Report as CheckResult, facts::Totals},
+    checker::Report as CheckResult,
     cluster::ClusterOptions,
+    history::{History, Totals},
     judge::judge_round,
     scheme::Scheme,
     shelves::Shelves,
@@ -161,7 +162,7 @@ async fn rounds(
     let events = Events::start(&testbed.cluster, &verified.scheme, options).await;
     let mut events = events.context("before the first fault")?;
     if options.fill > 0 {
-        let history = fill(testbed, &verified.scheme, options)
+        let history = fill(testbed, &verified, options)
             .await
             .context("before the first fault")?;
         let history = events.describe(history);
@@ -221,20 +222,14 @@ async fn rounds(
 /// Runs the workload at full speed without faults.
 async fn fill(
     testbed: &Testbed,
-    scheme: &Scheme,
+    verified: &Verified,
     options: &RunOptions,
-) -> anyhow::Result<AnyHistory> {
-    let workload = Workload::under(
-        scheme,
-        &testbed.cluster,
-        WorkloadOptions {
-            clients: options.clients,
-            interval: Duration::ZERO,
-
-            ..WorkloadOptions::with_slips(options.seed)
-        },
-    )
-    .await?;
+) -> anyhow::Result<History> {
+    let at_full_speed = WorkloadOptions {
+        interval: Duration::ZERO,
+        ..verified.workload(options, options.seed)
+    };
+    let workload = Workload::under(&verified.scheme, &testbed.cluster, at_full_speed).await?;
     workload.await_grants(options.fill, FILL_TIME_MAX).await?;
     workload.finish().await
 }
@@ -243,13 +238,13 @@ async fn fill(
 pub(crate) struct Verified {
     pub(crate) scheme: Scheme,
     /// Their workloads have used the holders below this index.
-    pub(crate) holders_end: u64,
+    holders_end: u64,
     counted: Totals,
     /// The sites' stock, checked once after the first round with faults: their lists are read completely and grow
     /// with every sale.
     shelves: Option<Shelves>,
     /// The calls before that round.
-    filled: Option<AnyHistory>,
+    filled: Option<History>,
 }
 
 impl Verified {
@@ -268,11 +263,21 @@ impl Verified {
         })
     }
 
+    /// The next workload, whose holders are new.
+    pub(crate) const fn workload(&self, options: &RunOptions, seed: u64) -> WorkloadOptions {
+        WorkloadOptions {
+            clients: options.clients,
+            interval: options.interval,
+            first_citizen: self.holders_end,
+            ..WorkloadOptions::with_slips(seed)
+        }
+    }
+
     /// Checks the cluster against everything that clients saw since the last call.
-    pub(crate) async fn check(
+    async fn check(
         &mut self,
         testbed: &Testbed,
-        history: AnyHistory,
+        history: History,
         report: &mut RunReport,
     ) -> anyhow::Result<CheckResult> {
         let repeated = history.calls().filter(|call| call.is_repeated).count() as u64;
@@ -285,71 +290,57 @@ impl Verified {
         Ok(checked)
     }
 
-    /// Checks the stock of every site against all that was sold there, unless that was done before.
-    pub(crate) async fn check_stock(
+    /// The checks after faults. Only the first call compares the stock of every site with all that was sold there.
+    pub(crate) async fn check_round(
         &mut self,
-        testbed: &Testbed,
-        history: &AnyHistory,
-    ) -> anyhow::Result<()> {
-        let Some(shelves) = self.shelves.take() else {
-            return Ok(());
-        };
-        let mut everything = history.clone();
-        if let Some(filled) = self.filled.take() {
-            everything.append(filled);
+        testbed: &mut Testbed,
+        history: History,
+        report: &mut RunReport,
+    ) -> anyhow::Result<CheckResult> {
+        if let Some(shelves) = self.shelves.take() {
+            let mut everything = history.clone();
+            if let Some(filled) = self.filled.take() {
+                everything.append(filled);
+            }
+            testbed.cluster.await_whole().await?;
+            shelves.judge(&testbed.cluster, &everything).await?;
         }
-        testbed.cluster.await_whole().await?;
-        shelves.judge(&testbed.cluster, &everything).await
+        let checked = self.check(testbed, history, report).await?;
+        testbed.ensure_no_panics()?;
+        Ok(checked)
     }
 }
 
 /// Some steps with the same workload.
-struct Round {
+struct Round<'a> {
+    options: &'a RunOptions,
     workload: Workload,
     goodput: Goodput,
     /// The beginning of its history.
     begun: Duration,
     /// When its clients were selling, Unix milliseconds.
     begun_ms: i64,
-    clients: u32,
-    interval: Duration,
-    watch: Duration,
-    has_operations: bool,
-    /// Calls a second that its clients try to make.
-    requested: f64,
     /// The rate before each step.
     rates: Vec<f64>,
     /// Steps whose effect on other shards is computed from the history.
     leader_faults: Vec<LeaderFault>,
 }
 
-impl Round {
+impl<'a> Round<'a> {
     async fn begin(
         testbed: &mut Testbed,
         verified: &Verified,
-        options: &RunOptions,
+        options: &'a RunOptions,
         number: u64,
     ) -> anyhow::Result<Self> {
-        verified
-            .scheme
-            .enrol_spares(&testbed.cluster.operator()?)
-            .await?;
-        let workload = Workload::under(
-            &verified.scheme,
-            &testbed.cluster,
-            WorkloadOptions {
-                clients: options.clients,
-                interval: options.interval,
-                first_citizen: verified.holders_end,
-                ..WorkloadOptions::with_slips(options.seed.wrapping_add(number))
-            },
-        )
-        .await?;
-        let (recorder, clients) = (workload.recorder(), options.clients);
+        let (scheme, cluster) = (&verified.scheme, &testbed.cluster);
+        scheme.enrol_spares(&cluster.operator()?).await?;
+        let workload = verified.workload(options, options.seed.wrapping_add(number));
+        let workload = Workload::under(scheme, cluster, workload).await?;
+        let recorder = workload.recorder();
         // The history begins after the first holders are enrolled.
         let begun = testbed.env().monotonic() - Duration::from_micros(recorder.now_us());
-        let prepared = testbed.probes.prepare(&testbed.cluster, recorder, clients);
-        prepared.await?;
+        testbed.probes.prepare(&testbed.cluster, recorder).await?;
         workload
             .await_grants(FIRST_GRANTS, FIRST_GRANTS_MAX)
             .await?;
@@ -358,11 +349,7 @@ impl Round {
             workload,
             begun,
             begun_ms: testbed.env().unix_ms(),
-            clients,
-            interval: options.interval,
-            watch: options.watch,
-            has_operations: options.operations,
-            requested: f64::from(options.clients) / options.interval.as_secs_f64(),
+            options,
             rates: Vec::new(),
             leader_faults: Vec::new(),
         })
@@ -378,18 +365,21 @@ impl Round {
         let env = testbed.env();
         let mut rng = StdRng::seed_from_u64(step.seed);
         let allows_changes = !step.kinds.iter().any(|kind| kind.excludes_changes());
-        let has_operations = self.has_operations && allows_changes;
+        let has_operations = self.options.operations && allows_changes;
         let moves_holders = allows_changes && events.plan(number);
         if moves_holders {
             testbed.probes.suspend();
         }
-        let progress = self.watch_progress(testbed, !has_operations && !moves_holders);
-        let (progress, ()) = join(progress, env.sleep(CALM)).await;
-        let mut progress = progress?;
+        // Unless replicas and holders stay where they are, it is not known whose shard has a majority.
+        let progress = (!has_operations && !moves_holders)
+            .then(|| Progress::watch(&testbed.cluster, self.workload.recorder()));
+        let (progress, ()) = join(OptionFuture::from(progress), env.sleep(CALM)).await;
+        let mut progress = progress.transpose()?;
         testbed.note_replicas().await?;
         let before = self.goodput.usual(CALM);
         ensure!(before > 0.0, "no calls are answered before the fault");
-        let usual = goodput::usual_rate(before, &self.rates, self.requested);
+        let requested = f64::from(self.options.clients) / self.options.interval.as_secs_f64();
+        let usual = goodput::usual_rate(before, &self.rates, requested);
         self.rates.push(before);
         let operations = has_operations.then(|| Operations::new(&testbed.cluster, step.seed));
         let mut operations = operations.transpose()?;
@@ -418,17 +408,14 @@ impl Round {
         testbed.await_settled().await?;
         let whole = env.monotonic();
         let changes = events.complete().await?;
-        let until = whole.max(ended + self.watch);
+        let until = whole.max(ended + self.options.watch);
         let recovery = self.goodput.recovery(ended, usual, until, RECOVERY_MAX);
         let recovery = recovery.await;
         let answers_by_second = self.goodput.by_second(begun);
         let silences = testbed.probes.finish().await?;
         if moves_holders {
             let recorder = self.workload.recorder();
-            testbed
-                .probes
-                .prepare(&testbed.cluster, recorder, self.clients)
-                .await?;
+            testbed.probes.prepare(&testbed.cluster, recorder).await?;
         }
         let progress = match progress {
             Some(progress) => progress.finish(&impaired(&injected)).await?,
@@ -457,19 +444,6 @@ impl Round {
             lasting: None,
             proof,
         })
-    }
-
-    /// `None` unless replicas and holders stay where they are: otherwise it is not known whose shard has a majority.
-    async fn watch_progress(
-        &self,
-        testbed: &Testbed,
-        all_stay: bool,
-    ) -> anyhow::Result<Option<Progress>> {
-        if !all_stay {
-            return Ok(None);
-        }
-        let progress = Progress::watch(&testbed.cluster, self.workload.recorder());
-        progress.await.map(Some)
     }
 
     fn note_leader_fault(
@@ -501,15 +475,12 @@ impl Round {
         let history = events.describe(self.workload.finish().await?);
         let calls: Vec<_> = history.calls().collect();
         for fault in &self.leader_faults {
-            let kept = other_shards::kept_percent(&calls, self.interval, fault);
+            let kept = other_shards::kept_percent(&calls, self.options.interval, fault);
             if let Some(step) = report.steps.get_mut(fault.step) {
                 step.others_kept_percent = kept;
             }
         }
-        verified.check_stock(testbed, &history).await?;
-        let checked = verified.check(testbed, history, report).await?;
-        testbed.ensure_no_panics()?;
-        Ok(checked)
+        verified.check_round(testbed, history, report).await
     }
 }
 

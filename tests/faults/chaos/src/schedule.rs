@@ -115,33 +115,37 @@ mod tests {
 
     use super::*;
 
+    fn all() -> Vec<Kind> {
+        crate::kind::Profile::Loopback.kinds()
+    }
+
     #[test]
     fn a_seed_is_a_schedule() {
-        let steps = |seed| -> Vec<Step> { Schedule::new(seed, &Kind::ALL).take(200).collect() };
+        let steps = |seed| -> Vec<Step> { Schedule::new(seed, &all()).take(200).collect() };
         assert_eq!(steps(7), steps(7));
         assert_ne!(steps(7), steps(8));
     }
 
     #[test]
     fn every_kind_comes_up_alone_and_mixed() {
-        let turn = Kind::ALL.len();
-        let steps: Vec<Step> = Schedule::new(1, &Kind::ALL).take(turn).collect();
+        let turn = all().len();
+        let steps: Vec<Step> = Schedule::new(1, &all()).take(turn).collect();
         let firsts: BTreeSet<Kind> = steps.iter().map(|step| step.kinds[0]).collect();
-        assert_eq!(firsts.len(), Kind::ALL.len());
+        assert_eq!(firsts.len(), all().len());
         assert!(steps.iter().any(|step| step.kinds.len() == 2));
         for step in &steps {
             if let [one, other] = step.kinds[..] {
                 assert!(one.mixes_with(other), "{one} with {other}");
             }
         }
-        let alone = Schedule::new(1, &Kind::ALL).unmixed().take(turn);
+        let alone = Schedule::new(1, &all()).unmixed().take(turn);
         assert!(alone.into_iter().all(|step| step.kinds.len() == 1));
     }
 
     #[test]
     fn members_change_during_most_other_faults() {
-        let turn: usize = Kind::ALL.iter().map(|kind| kind.weight()).sum();
-        let steps = Schedule::new(1, &Kind::ALL).take(500 * turn);
+        let turn: usize = all().iter().map(|kind| kind.weight()).sum();
+        let steps = Schedule::new(1, &all()).take(500 * turn);
         let replaced = steps.filter(|step| step.kinds[0] == Kind::ReplaceNode);
         let (mixed, alone): (Vec<Step>, Vec<Step>) =
             replaced.partition(|step| step.kinds.len() == 2);

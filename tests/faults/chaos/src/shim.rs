@@ -165,7 +165,7 @@ impl Shim {
     }
 
     /// Delays every sync.
-    pub(crate) fn delay_syncs(&self, by: Duration) -> anyhow::Result<()> {
+    pub fn delay_syncs(&self, by: Duration) -> anyhow::Result<()> {
         self.set(Word::SyncDelay, i64::try_from(by.as_micros())?)
     }
 
@@ -245,11 +245,17 @@ mod tests {
         }
     ";
 
+    fn preloaded() -> (tempfile::TempDir, PathBuf, Shim) {
+        let directory = tempfile::tempdir().unwrap();
+        let library = build(directory.path()).unwrap();
+        let shim = Shim::new(&directory.path().join("control")).unwrap();
+        (directory, library, shim)
+    }
+
     fn seconds_shown(library: &Path, shim: &Shim) -> i64 {
         let output = Command::new("date")
             .arg("+%s")
-            .env("LD_PRELOAD", library)
-            .env(CONTROL_VARIABLE, &shim.path)
+            .envs(shim.variables(library))
             .output()
             .unwrap();
         let seconds = String::from_utf8(output.stdout).unwrap();
@@ -258,9 +264,7 @@ mod tests {
 
     #[test]
     fn a_process_sees_the_clock_that_was_set() {
-        let directory = tempfile::tempdir().unwrap();
-        let library = build(directory.path()).unwrap();
-        let shim = Shim::new(&directory.path().join("control")).unwrap();
+        let (_directory, library, shim) = preloaded();
         let real = seconds_shown(&library, &shim);
         assert_eq!(shim.counts().unwrap(), ShimCounts::default());
         shim.set_clock(3_600_000, 0).unwrap();
@@ -273,16 +277,13 @@ mod tests {
 
     #[test]
     fn an_offset_left_by_a_drift_is_not_counted_as_drift() {
-        let directory = tempfile::tempdir().unwrap();
-        let library = build(directory.path()).unwrap();
-        let shim = Shim::new(&directory.path().join("control")).unwrap();
+        let (directory, library, shim) = preloaded();
         let reader = directory.path().join("reader");
         compile(READER, &reader, &[]).unwrap();
         let read_clocks = || {
             seconds_shown(&library, &shim);
             let read = Command::new(&reader)
-                .env("LD_PRELOAD", &library)
-                .env(CONTROL_VARIABLE, &shim.path)
+                .envs(shim.variables(&library))
                 .status();
             assert!(read.unwrap().success());
         };
@@ -305,15 +306,12 @@ mod tests {
 
     #[test]
     fn a_sync_fails_on_request() {
-        let directory = tempfile::tempdir().unwrap();
-        let library = build(directory.path()).unwrap();
-        let shim = Shim::new(&directory.path().join("control")).unwrap();
+        let (_directory, library, shim) = preloaded();
         let synced = || {
             let sync = Command::new("sync")
                 .arg("-d")
                 .arg(&shim.path)
-                .env("LD_PRELOAD", &library)
-                .env(CONTROL_VARIABLE, &shim.path)
+                .envs(shim.variables(&library))
                 .output();
             sync.unwrap().status.success()
         };

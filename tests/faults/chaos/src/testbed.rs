@@ -31,12 +31,12 @@ use crate::{
 /// Number of gateways: one may fail.
 pub const GATEWAYS: u16 = 2;
 
-/// Time limit for a process to end after SIGTERM.
-const END_TIME_MAX: Duration = Duration::from_secs(30);
 /// Time limit for questions about the leaders. After it, they count as unknown.
 const ASKED_TIME_MAX: Duration = Duration::from_secs(2);
 
-/// See the module.
+const POLL_INTERVAL: Duration = Duration::from_millis(200);
+
+/// A cluster, and the controls of its faults.
 pub struct Testbed {
     /// The processes.
     pub cluster: Cluster,
@@ -215,12 +215,21 @@ impl Testbed {
         }
     }
 
-    /// Sends SIGTERM and waits for the end.
-    pub(crate) async fn ask_to_end(&mut self, endpoint: Endpoint) -> anyhow::Result<ExitStatus> {
-        let env = self.env();
-        let process = process(&mut self.cluster, endpoint)?;
+    /// The process of a node.
+    pub(crate) fn node(&mut self, node: u16) -> &mut Process {
+        self.cluster.node(node.into())
+    }
+
+    /// Sends SIGTERM to a node, which must end within this time and without an error.
+    pub(crate) async fn stop(&mut self, node: u16, within: Duration) -> anyhow::Result<()> {
+        let (env, process) = (self.env(), self.node(node));
         process.ask_to_end()?;
-        process.ended(&env, END_TIME_MAX).await
+        let status = process.ended(&env, within).await?;
+        ensure!(
+            status.success(),
+            "node {node} stopped with {status} after SIGTERM"
+        );
+        Ok(())
     }
 
     /// Waits for a node to stop by itself, and returns its exit status; `None`: it did not within this time.
@@ -230,8 +239,7 @@ impl Testbed {
         within: Duration,
     ) -> Option<ExitStatus> {
         let env = self.env();
-        let process = self.cluster.node(node.into());
-        process.ended(&env, within).await.ok()
+        self.node(node).ended(&env, within).await.ok()
     }
 
     /// Waits until the cluster is whole, for at most `limit`. Returns whether it is.
@@ -257,16 +265,6 @@ impl Testbed {
     /// Whether the cluster will give the replicas of these nodes to others.
     pub(crate) fn can_replace(&self, down: &BTreeSet<u16>) -> bool {
         self.replaces_nodes && usize::from(self.nodes) >= down.len() + self.replicas_wanted
-    }
-
-    /// The length of a node's log, in bytes.
-    pub(crate) fn log_length(&mut self, node: u16) -> u64 {
-        self.cluster.node(node.into()).log_length()
-    }
-
-    /// What a node has logged since.
-    pub(crate) fn log_since(&mut self, node: u16, length: u64) -> String {
-        self.cluster.node(node.into()).log_since(length)
     }
 
     /// The complete lines that a process has logged since the last call, to be searched for panics.
@@ -352,16 +350,25 @@ impl Testbed {
 impl Drop for Testbed {
     fn drop(&mut self) {
         // Before the volumes: a file system can only be unmounted when no process has files open on it.
-        for process in self
-            .cluster
-            .gateways
-            .iter_mut()
-            .chain(&mut self.cluster.nodes)
-        {
-            let _how_it_ended = process.kill();
-        }
+        self.cluster.kill_all();
         self.volumes.clear();
     }
+}
+
+/// Whether a condition comes to hold within this time.
+pub(crate) async fn holds_within(
+    cluster: &Cluster,
+    limit: Duration,
+    mut holds: impl AsyncFnMut() -> bool,
+) -> bool {
+    let deadline = cluster.env.monotonic() + limit;
+    while !holds().await {
+        if cluster.env.monotonic() > deadline {
+            return false;
+        }
+        cluster.env.sleep(POLL_INTERVAL).await;
+    }
+    true
 }
 
 /// A random node that is not affected yet; any node if all are.
@@ -396,15 +403,11 @@ fn died_of_kill(status: ExitStatus) -> anyhow::Result<()> {
 
 /// Each panic in a log, with its message.
 pub(crate) fn panics(log: &str) -> Vec<String> {
-    let lines: Vec<&str> = log.lines().collect();
-    let panics = lines.iter().enumerate();
-    let panics = panics.filter(|(_, line)| line.contains("panicked at"));
+    // The message is on the line after the location.
+    let pairs = log.lines().zip(log.lines().skip(1).chain([""]));
+    let panics = pairs.filter(|(line, _)| line.contains("panicked at"));
     panics
-        .map(|(at, line)| match lines.get(at + 1) {
-            // The message is on the line after the location.
-            Some(message) => format!("{line} {message}"),
-            None => (*line).to_owned(),
-        })
+        .map(|(line, message)| format!("{line} {message}"))
         .collect()
 }
 

@@ -16,8 +16,9 @@ mod wire;
 use anyhow::{Context as _, anyhow, ensure};
 use futures_util::{FutureExt as _, future::LocalBoxFuture};
 use quorate_harness::{
-    checker::{AnyHistory, Report as CheckResult},
+    checker::{self, Report as CheckResult},
     cluster::ClusterOptions,
+    history::History,
     workload::{Workload, WorkloadOptions},
 };
 use quorate_proto::ids::ShardId;
@@ -212,12 +213,9 @@ async fn start_workload(
     let cluster = &deployment.testbed.cluster;
     verified.scheme.enrol_spares(&cluster.operator()?).await?;
     let options = WorkloadOptions {
-        clients: options.clients,
-        interval: options.interval,
         // Long enough for a sale under this fault, and short enough for a second attempt within the limit.
         call_time_limit: plan.condition.gap_max() / 2,
-        first_citizen: verified.holders_end,
-        ..WorkloadOptions::with_slips(seed)
+        ..verified.workload(options, seed)
     };
     Workload::under(&verified.scheme, cluster, options).await
 }
@@ -225,20 +223,17 @@ async fn start_workload(
 async fn check(
     testbed: &mut Testbed,
     verified: &mut Verified,
-    history: AnyHistory,
+    history: History,
     report: &mut RunReport,
 ) -> anyhow::Result<CheckResult> {
     // First by itself, which names lost sales. The later checks would only find that counts differ.
-    let alone = history.check();
+    let alone = checker::check(&history);
     if !alone.passed() {
         let path = testbed.cluster.path("history.jsonl");
         history.save(&path)?;
         return Err(anyhow!("{alone}").context(format!("history: {}", path.display())));
     }
-    verified.check_stock(testbed, &history).await?;
-    let checked = verified.check(testbed, history, report).await?;
-    testbed.ensure_no_panics()?;
-    Ok(checked)
+    verified.check_round(testbed, history, report).await
 }
 
 #[cfg(test)]
@@ -246,14 +241,15 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use super::*;
-    use crate::kind::Lasting;
+    use crate::kind::{Lasting, Profile};
 
     #[test]
     fn every_kind_comes_up_once_before_any_is_repeated() {
-        let steps = Schedule::new(5, &Kind::IN_ZONES).take(Kind::IN_ZONES.len());
+        let all = Profile::Zones.kinds();
+        let steps = Schedule::new(5, &all).take(all.len());
         let mut kinds: Vec<Kind> = steps.flat_map(|step| step.kinds).collect();
         kinds.sort();
-        assert_eq!(kinds, Kind::IN_ZONES);
+        assert_eq!(kinds, all);
     }
 
     #[test]

@@ -7,7 +7,6 @@ mod samples;
 
 use std::{io, sync::Mutex};
 
-use quorate_check::history::History;
 use quorate_client::SignedSlip;
 use quorate_terminal::{Journal, file::JournalFile};
 
@@ -48,8 +47,8 @@ pub fn all() -> Vec<Decoder> {
     all.push(Decoder {
         name: "check-history",
         read: |bytes| {
-            if let Ok(history) = History::read(bytes, 1) {
-                drop(quorate_check::check_on(&history, 1));
+            if let Ok(history) = quorate_check::read(bytes) {
+                drop(quorate_check::check(&history));
             }
         },
         seeds: samples::histories(),

@@ -310,7 +310,7 @@ impl Cluster {
         self.lock().view.clone()
     }
 
-    /// Whether the cluster is at the version that tells disks and foundings apart, and has its id.
+    /// Whether the cluster has the id that tells its founding from others.
     pub fn has_founding_id(&self) -> bool {
         self.lock()
             .view

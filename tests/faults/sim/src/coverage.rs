@@ -1,16 +1,18 @@
 //! Counts what happened in a run, so that many runs without some event can fail. A fault counts if it had an effect.
 
 use std::collections::BTreeMap;
+use std::fmt::Debug;
 use std::sync::Arc;
 
 use parking_lot::Mutex;
 use quorate_check::{Excuse, Skips};
+use strum::VariantArray;
 
 use crate::faults::FaultKind;
 use crate::load::LoadKind;
 
 /// Events that must happen in some of many runs.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::VariantArray)]
 pub enum Event {
     /// A replica became leader after the first of its group.
     Election,
@@ -80,46 +82,6 @@ pub enum Event {
     ShrankToThree,
     /// A zone of several nodes was stopped while the status was green.
     ZoneStoppedWhileGreen,
-}
-
-impl Event {
-    /// Every event.
-    pub const ALL: [Event; 34] = [
-        Event::Election,
-        Event::SnapshotInstalled,
-        Event::Purged,
-        Event::ReplicaReplaced,
-        Event::ReplicaMoved,
-        Event::ShardSplit,
-        Event::ShardsMerged,
-        Event::UnknownOutcome,
-        Event::NodeStopped,
-        Event::OverQuota,
-        Event::LogCut,
-        Event::StateRolledBack,
-        Event::TableTorn,
-        Event::InstallRedone,
-        Event::VersionRose,
-        Event::SnapshotDidNotFit,
-        Event::ForeignDiskStopped,
-        Event::CloneStopped,
-        Event::VolumeOutdated,
-        Event::ShardLost,
-        Event::RedundancyReturned,
-        Event::LargeCluster,
-        Event::ShardRepaired,
-        Event::SystemRepaired,
-        Event::WriteLost,
-        Event::RepairMended,
-        Event::PepperReplaced,
-        Event::ReadFromFeed,
-        Event::CaughtUp,
-        Event::StoppedWhileGreen,
-        Event::AskedWhileCutOff,
-        Event::GrewToFive,
-        Event::ShrankToThree,
-        Event::ZoneStoppedWhileGreen,
-    ];
 }
 
 /// Counters of one run. Clones share them.
@@ -193,19 +155,16 @@ impl Counts {
     /// Everything that never happened.
     #[must_use]
     pub fn missing(&self) -> Vec<String> {
-        let faults = FaultKind::ALL
-            .iter()
-            .filter(|kind| !self.faults.contains_key(kind))
-            .map(|kind| format!("{kind:?}"));
-        let loads = LoadKind::ALL
-            .iter()
-            .filter(|kind| !self.loads.contains_key(kind))
-            .map(|kind| format!("{kind:?}"));
-        let events = Event::ALL
-            .iter()
-            .filter(|event| !self.events.contains_key(event))
-            .map(|event| format!("{event:?}"));
-        faults.chain(loads).chain(events).collect()
+        fn absent<K: VariantArray + Ord + Debug>(counts: &BTreeMap<K, u64>) -> Vec<String> {
+            let kinds = K::VARIANTS.iter().filter(|kind| !counts.contains_key(kind));
+            kinds.map(|kind| format!("{kind:?}")).collect()
+        }
+        [
+            absent(&self.faults),
+            absent(&self.loads),
+            absent(&self.events),
+        ]
+        .concat()
     }
 }
 
@@ -216,13 +175,13 @@ mod tests {
     #[test]
     fn missing_events_are_listed() {
         let coverage = Coverage::default();
-        for kind in FaultKind::ALL {
+        for &kind in FaultKind::VARIANTS {
             coverage.fault(kind);
         }
-        for kind in LoadKind::ALL {
+        for &kind in LoadKind::VARIANTS {
             coverage.load(kind);
         }
-        for event in Event::ALL.into_iter().skip(1) {
+        for &event in &Event::VARIANTS[1..] {
             coverage.event(event, 1);
         }
         let mut counts = coverage.counts();

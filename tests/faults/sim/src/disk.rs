@@ -24,6 +24,7 @@ use parking_lot::{Mutex, MutexGuard};
 use quorate_link::env::Env;
 use quorate_node::seams::{Engine, Family};
 
+use crate::bug::Bug;
 use crate::prng::Prng;
 use content::DiskContent;
 use engine::SimEngine;
@@ -112,8 +113,16 @@ impl SimDisk {
     /// Opens the disk for a process. Every engine opened earlier returns errors from now on.
     #[must_use]
     pub fn open(&self, env: Env) -> Arc<dyn Engine> {
-        let generation = self.lock().open();
-        Arc::new(SimEngine::new(Arc::clone(&self.content), generation, env))
+        self.open_with_bug(env, None)
+    }
+
+    pub(crate) fn open_with_bug(&self, env: Env, bug: Option<Bug>) -> Arc<dyn Engine> {
+        Arc::new(SimEngine {
+            content: Arc::clone(&self.content),
+            generation: self.lock().open(),
+            env,
+            bug,
+        })
     }
 
     /// Closes the disk and decides which data survives. Call it before dropping the tasks of the process, so that their

@@ -18,7 +18,6 @@ pub const PERCENTS_MAX: &[(Excuse, f64)] = &[
     (NEEDS_ARCHIVE, 2.0),
     (Excuse::TWO_LOGS, 13.0),
     (Excuse::UNCERTAIN_TIMES, 16.0),
-    (Excuse::EARLIER_FLAGS, 8.0),
-    (Excuse::UNTIMED_CHANGE, 36.0),
+    (Excuse::UNTIMED_CHANGE, 9.0),
     (Excuse::BELIEVED_REFUSAL, 0.1),
 ];

@@ -17,6 +17,7 @@ use std::time::Duration;
 
 use futures_util::FutureExt as _;
 use quorate_link::env::{Env, with_current_env};
+use tokio::sync::oneshot;
 
 use crate::env::{SimClock, SimRandom, SimSpawner};
 use crate::prng::{Prng, mix};
@@ -199,6 +200,26 @@ impl Executor {
             }
         }
         Ok(true)
+    }
+
+    /// Runs until a new task of a process has ended, and returns its result.
+    ///
+    /// # Panics
+    /// A task panicked, or the new task can never end.
+    pub fn block_on<T: Send + 'static>(
+        &mut self,
+        process: ProcessId,
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> T {
+        let (sender, mut done) = oneshot::channel();
+        let work = work.map(|result| _ = sender.send(result));
+        self.tasks().env(process).spawn("work", work);
+        loop {
+            if let Ok(result) = done.try_recv() {
+                return result;
+            }
+            assert!(self.step().expect("no task panics"), "the work ends");
+        }
     }
 
     fn run(&mut self, picked: Picked) -> Result<(), TaskPanicked> {

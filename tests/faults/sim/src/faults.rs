@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_link::Env;
+use strum::VariantArray as _;
 
 use crate::cluster::{Cluster, StopKind};
 use crate::coverage::Coverage;
@@ -19,13 +20,14 @@ use crate::net::ProcessId;
 use crate::plan::PlannedFault;
 use crate::prng::Prng;
 use crate::trace::Log;
+pub use operations::start_of;
 pub use outages::Outage;
 
 /// Nodes that a rolling restart reaches: all of a small cluster.
 const ROLLING_NODES_MAX: usize = 5;
 
-/// The kinds of faults.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+/// The kinds of faults. Plans draw them by their index, so another order would change the run of every seed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::VariantArray)]
 pub enum FaultKind {
     /// One node's process is killed; its machine keeps running.
     Kill,
@@ -51,8 +53,6 @@ pub enum FaultKind {
     Mute,
     /// Two nodes are disconnected from each other, but not from the rest.
     Bridge,
-    /// One node is disconnected from all gateways.
-    GatewayCut,
     /// A gateway is killed and started again.
     GatewayKill,
     /// The connections of one node break repeatedly.
@@ -71,6 +71,8 @@ pub enum FaultKind {
     BitFlip,
     /// One node's wall clock jumps by hours, days or years, and is set right later.
     ClockJump,
+    /// One node is disconnected from all gateways.
+    GatewayCut,
     /// One node's machine drops all packets. In half of the cases it has lost power.
     SilentNode,
     /// The same for all machines of a zone.
@@ -91,71 +93,29 @@ pub enum FaultKind {
     MissingVolume,
     /// One node's disk writes less than the others, for most of the run.
     SlowDisk,
-    /// An operator drains a node.
-    DrainNode,
-    /// An operator moves a replica to another node.
-    MoveReplica,
-    /// An operator has another node lead a shard.
-    TransferLeader,
     /// An operator splits a shard, or several.
     Split,
     /// An operator merges two shards, or several.
     Merge,
     /// An operator changes the number of replicas, the leading zones, or both.
     ChangeGoal,
+    /// An operator drains a node.
+    DrainNode,
+    /// An operator moves a replica to another node.
+    MoveReplica,
+    /// An operator has another node lead a shard.
+    TransferLeader,
 }
 
 impl FaultKind {
-    /// Every kind.
-    pub const ALL: [FaultKind; 38] = [
-        FaultKind::Kill,
-        FaultKind::PowerCutOne,
-        FaultKind::PowerCutMinority,
-        FaultKind::PowerCutAll,
-        FaultKind::Restart,
-        FaultKind::RollingRestart,
-        FaultKind::Pause,
-        FaultKind::IsolateOne,
-        FaultKind::IsolateMinority,
-        FaultKind::Deaf,
-        FaultKind::Mute,
-        FaultKind::Bridge,
-        FaultKind::GatewayKill,
-        FaultKind::Flaky,
-        FaultKind::SlowLinks,
-        FaultKind::SlowSync,
-        FaultKind::FailedSync,
-        FaultKind::DiskFull,
-        FaultKind::EmptyDisk,
-        FaultKind::BitFlip,
-        FaultKind::ClockJump,
-        FaultKind::GatewayCut,
-        FaultKind::SilentNode,
-        FaultKind::SilentZone,
-        FaultKind::LostMajority,
-        FaultKind::HungDisk,
-        FaultKind::NearlyFullDisk,
-        FaultKind::ForeignDisk,
-        FaultKind::Clone,
-        FaultKind::WrongAddress,
-        FaultKind::MissingVolume,
-        FaultKind::SlowDisk,
-        FaultKind::Split,
-        FaultKind::Merge,
-        FaultKind::ChangeGoal,
-        FaultKind::DrainNode,
-        FaultKind::MoveReplica,
-        FaultKind::TransferLeader,
-    ];
-
     /// The kinds that any run may have, in any combination.
-    pub const COMMON: &[FaultKind] = Self::ALL.split_at(31).0;
+    pub const COMMON: &[FaultKind] = Self::VARIANTS.split_at(31).0;
 
     /// Those of them that can last as long as needed: see [`Outage`].
     pub const OUTAGES: &[FaultKind] = Self::COMMON.split_at(21).1;
 
     /// What operators do with more nodes than a shard has replicas.
-    pub const OPERATIONS: &[FaultKind] = Self::ALL.split_at(35).1;
+    pub const OPERATIONS: &[FaultKind] = Self::VARIANTS.split_at(35).1;
 }
 
 /// Injects faults.

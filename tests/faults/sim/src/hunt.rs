@@ -5,13 +5,12 @@
 use std::fmt::Write as _;
 use std::path::Path;
 use std::process::ExitCode;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use parking_lot::Mutex;
 use quorate_sim::bug::Bug;
 use quorate_sim::{Outcome, run_with_bug};
 
-use crate::seeds::now;
+use crate::seeds::{now, run_until};
 
 /// The result for one bug.
 struct Hunt {
@@ -77,32 +76,19 @@ pub(crate) fn all(
 
 fn hunt(name: &'static str, bug: Bug, (first, end): (u64, u64), threads: usize) -> Hunt {
     let began = now();
-    let (next, done) = (AtomicU64::new(first), AtomicBool::new(false));
-    let found: Mutex<Option<Outcome>> = Mutex::default();
-    std::thread::scope(|scope| {
-        for _ in 0..threads.max(1) {
-            scope.spawn(|| {
-                while !done.load(Ordering::Relaxed) {
-                    let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if seed >= end {
-                        return;
-                    }
-                    let outcome = run_with_bug(seed, Some(bug), None);
-                    if outcome.passed() {
-                        continue;
-                    }
-                    done.store(true, Ordering::Relaxed);
-                    let mut found = found.lock();
-                    // Threads can fail together. Every seed below the lowest of them has passed.
-                    if found.as_ref().is_none_or(|known| seed < known.seed) {
-                        *found = Some(outcome);
-                    }
-                }
-            });
-        }
+    let failures = Mutex::new(Vec::new());
+    run_until(first..end, threads, |seed| {
+        let outcome = run_with_bug(seed, Some(bug), None);
+        let has_failed = !outcome.passed();
+        failures.lock().extend(has_failed.then_some(outcome));
+        has_failed
     });
     let seconds = began.elapsed().as_secs_f64();
-    let found = found.into_inner();
+    // Threads can fail together. Every seed below the lowest of them has passed.
+    let found = failures
+        .into_inner()
+        .into_iter()
+        .min_by_key(|outcome| outcome.seed);
     let without_bug = found
         .as_ref()
         .map(|outcome| run_with_bug(outcome.seed, None, None));

@@ -158,35 +158,28 @@ impl Invariants {
 
     /// Checks a replica, with the new entries of its log. See [`Invariants::entries_wanted`].
     pub fn replica(&self, run: NodeRun, seen: &ObservedReplica, entries: &[ObservedEntry]) {
-        let mut state = self.lock();
-        let State {
-            acknowledged,
-            elections,
-            identity,
-            log_matching,
-            committed,
-            applied,
-            outbox,
-            members,
-            found,
-            ..
-        } = &mut *state;
+        let state = &mut *self.lock();
+        let found = &mut state.found;
         let disks = &*self.shared.disks;
-        acknowledged.replica(run, seen, found);
-        identity.replica(run, seen, found);
-        elections.replica(run, seen, found);
-        log_matching.entries(run, seen, entries, found);
-        applied.replica(run, seen, found);
+        state.acknowledged.replica(run, seen, found);
+        state.identity.replica(run, seen, found);
+        state.elections.replica(run, seen, found);
+        state.log_matching.entries(run, seen, entries, found);
+        state.applied.replica(run, seen, found);
         purge::replica(disks, run, seen, found);
-        outbox.replica(run, seen, found);
-        committed.replica(run, seen, log_matching, found);
-        let members = members.entry(seen.shard).or_default();
+        state.outbox.replica(run, seen, found);
+        state
+            .committed
+            .replica(run, seen, &state.log_matching, found);
+        let members = state.members.entry(seen.shard).or_default();
         members.replica(seen);
         // Applied entries are committed, even if the replica's commit index is older.
         let known = [seen.committed, seen.applied].into_iter().flatten();
         // The start of a group that was split off has term 0. It was committed in the log of the old shard.
         for at in known.filter(|at| at.term > 0) {
-            committed.durable(disks, members, seen.shard, at.index, at.term, found);
+            state
+                .committed
+                .durable(disks, members, seen.shard, at.index, at.term, found);
         }
     }
 
@@ -203,41 +196,35 @@ impl Invariants {
 
     /// Checks the times of entries that a node has in its log at the true time `now_ms`.
     pub fn entry_times(&self, shard: ShardId, entries: &[ObservedEntry], now_ms: i64) {
-        let mut state = self.lock();
-        let State { times, found, .. } = &mut *state;
-        times.entries(shard, entries, now_ms, found);
+        let state = &mut *self.lock();
+        state
+            .times
+            .entries(shard, entries, now_ms, &mut state.found);
     }
 
     /// Checks the state of a replica.
     pub fn state(&self, run: NodeRun, shard: ShardId, seen: &ObservedState) {
-        let mut state = self.lock();
-        let State {
-            applied,
-            ranges,
-            found,
-            ..
-        } = &mut *state;
+        let state = &mut *self.lock();
+        let found = &mut state.found;
         if let Some(at) = seen.at {
-            applied.digest(run, shard, at.index, seen.digest, found);
+            state
+                .applied
+                .digest(run, shard, at.index, seen.digest, found);
         }
         if let Some((range, epoch)) = seen.owns {
-            ranges.owns(run, shard, range, epoch, found);
+            state.ranges.owns(run, shard, range, epoch, found);
         }
     }
 
     /// Checks the entry whose answer a client has received.
     pub fn acknowledged(&self, shard: ShardId, index: u64, term: u64) {
-        let mut state = self.lock();
-        let State {
-            committed,
-            members,
-            repairs,
-            found,
-            ..
-        } = &mut *state;
-        repairs.answered(shard, term, found);
-        let members = members.entry(shard).or_default();
-        committed.answered(&*self.shared.disks, members, shard, index, term, found);
+        let state = &mut *self.lock();
+        let found = &mut state.found;
+        state.repairs.answered(shard, term, found);
+        let members = state.members.entry(shard).or_default();
+        state
+            .committed
+            .answered(&*self.shared.disks, members, shard, index, term, found);
     }
 
     /// Notes that a row on the disk of a node is about to be damaged. What the node has acknowledged of it may still be on its way.
@@ -271,19 +258,18 @@ impl Invariants {
 
     /// Notes that a node gets another disk: a new one, or one that it had before. Call it while it still has the last one.
     pub fn disk_replaced(&self, node: ProcessId, disk: u64) {
-        let mut state = self.lock();
-        let State {
-            acknowledged,
-            identity,
-            members,
-            ..
-        } = &mut *state;
-        for (shard, replica) in identity.lost(node, disk) {
-            let held = self.held(acknowledged.held(shard, replica), node, shard, replica);
-            members.entry(shard).or_default().lost(replica, held);
+        let state = &mut *self.lock();
+        for (shard, replica) in state.identity.lost(node, disk) {
+            let held = self.held(
+                state.acknowledged.held(shard, replica),
+                node,
+                shard,
+                replica,
+            );
+            state.members.entry(shard).or_default().lost(replica, held);
         }
-        for (shard, replica) in identity.on(node, disk) {
-            members.entry(shard).or_default().returned(replica);
+        for (shard, replica) in state.identity.on(node, disk) {
+            state.members.entry(shard).or_default().returned(replica);
         }
     }
 
@@ -300,12 +286,11 @@ impl Invariants {
 
     /// Checks a cluster view of a node.
     pub fn view(&self, node: ProcessId, view: &ClusterView) {
-        let mut state = self.lock();
+        let state = &mut *self.lock();
         for shard in state.repairs.view(view) {
             state.forget(shard);
         }
-        let State { ranges, found, .. } = &mut *state;
-        ranges.view(node, view, found);
+        state.ranges.view(node, view, &mut state.found);
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
@@ -315,46 +300,36 @@ impl Invariants {
 
 impl MessageObserver for Invariants {
     fn frame(&self, from: ProcessId, frame: &PeerFrame) {
-        let mut state = self.lock();
+        let state = &mut *self.lock();
         if state.strangers.contains(&from) {
             return;
         }
-        let State {
-            acknowledged,
-            elections,
-            repairs,
-            found,
-            ..
-        } = &mut *state;
+        let found = &mut state.found;
         for envelope in &frame.envelopes {
             let shard = ShardId::new(envelope.group);
             let replica = envelope.from_replica;
-            if repairs.has_given_up(shard, replica) {
+            if state.repairs.has_given_up(shard, replica) {
                 continue;
             }
             let vote = match &envelope.body {
                 Some(envelope::Body::Append(append) | envelope::Body::Heartbeat(append)) => {
                     if let Some(id) = &append.leader_commit {
-                        acknowledged.leads(shard, replica, id.index);
+                        state.acknowledged.leads(shard, replica, id.index);
                     }
                     if let Some(vote) = &append.vote {
-                        elections.leads(shard, replica, vote, found);
+                        state.elections.leads(shard, replica, vote, found);
                     }
                     &append.vote
                 }
-                Some(envelope::Body::AppendReply(reply)) => match &reply.result {
-                    Some(append_reply::Result::Matched(matched)) => {
-                        if let Some(id) = &matched.log_id {
-                            acknowledged.acknowledges(shard, replica, id);
-                        }
-                        &None
+                Some(envelope::Body::AppendReply(reply)) => {
+                    if let Some(append_reply::Result::Matched(matched)) = &reply.result
+                        && let Some(id) = &matched.log_id
+                    {
+                        state.acknowledged.acknowledges(shard, replica, id);
                     }
                     // These replies contain no vote of the sender.
-                    Some(
-                        append_reply::Result::Conflict(_) | append_reply::Result::HigherVote(_),
-                    )
-                    | None => &None,
-                },
+                    &None
+                }
                 Some(envelope::Body::Vote(request)) => &request.vote,
                 Some(envelope::Body::VoteReply(reply)) => &reply.vote,
                 // These messages contain no vote of the sender.
@@ -369,30 +344,29 @@ impl MessageObserver for Invariants {
             };
             if let Some(vote) = vote {
                 let disks = &*self.shared.disks;
-                elections.sends(disks, from, (shard, replica), vote, found);
+                state
+                    .elections
+                    .sends(disks, from, (shard, replica), vote, found);
             }
         }
     }
 
     fn snapshot(&self, from: ProcessId, header: &SnapshotHeader) {
-        let mut state = self.lock();
+        let state = &mut *self.lock();
         if state.strangers.contains(&from) {
             return;
         }
-        let State {
-            acknowledged,
-            elections,
-            found,
-            ..
-        } = &mut *state;
+        let found = &mut state.found;
         let (shard, replica) = (ShardId::new(header.group), header.from_replica);
         if let Some(id) = &header.last_log_id {
-            acknowledged.leads(shard, replica, id.index);
+            state.acknowledged.leads(shard, replica, id.index);
         }
         if let Some(vote) = &header.vote {
             let disks = &*self.shared.disks;
-            elections.leads(shard, replica, vote, found);
-            elections.sends(disks, from, (shard, replica), vote, found);
+            state.elections.leads(shard, replica, vote, found);
+            state
+                .elections
+                .sends(disks, from, (shard, replica), vote, found);
         }
     }
 }

@@ -8,6 +8,7 @@
 //! * [`prng`]: random numbers.
 //! * [`disk`], [`net`]: disks and connections with faults.
 //! * [`cluster`]: starts and stops nodes and gateways; [`faults`]: injects faults.
+//! * [`plain`]: starts nodes outside a run.
 //! * [`lasting`]: the long lines, partial partitions and slow disks of a seed.
 //! * [`load`]: test clients; [`point_of_sale`]: their calls; [`shelves`]: the stock of their sites.
 //! * [`bug`]: deliberate bugs, to test the tests.
@@ -33,6 +34,7 @@ pub mod invariants;
 pub mod lasting;
 pub mod load;
 pub mod net;
+pub mod plain;
 pub mod plan;
 pub mod point_of_sale;
 pub use quorate_workload::prng;

@@ -5,29 +5,29 @@
 
 mod client;
 mod extended;
+mod files;
+mod recorder;
 
-use std::collections::BTreeSet;
 use std::ops::Range;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_check::history::{Call, History, Position, Record, Reply};
-use quorate_check::rules::{Rule, Rules, WindowKind};
+use parking_lot::Mutex;
+use quorate_check::history::{Call, History, Outcome, Position, Record, Reply};
 use quorate_core::limits::DENIALS_KEPT_MAX;
 use quorate_link::Env;
 use quorate_proto::ids::RequestId;
 use quorate_proto::ring::RingRange;
+use quorate_workload::Request;
 
 use crate::cluster::Cluster;
 use crate::coverage::Coverage;
-use crate::plan::{LIMIT, Plan, SECOND_LIMIT, SITES, ZONE};
-use crate::point_of_sale::{PointOfSale, REJECTED, citizen_key, request_id};
+use crate::plan::{Plan, SITES};
+use crate::point_of_sale::{REJECTED, Scheme, citizen_key, masks, request_id};
 use client::Client;
 pub use extended::ExtendedLoad;
+use recorder::{RETRY_PAUSE, Recorder};
 
-/// A call that a healthy cluster has not answered after this time is a violation.
-const ANSWER_TIME_MAX: Duration = Duration::from_secs(60);
-const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// Each shard of a healthy cluster decides a sale within this time.
 const SERVE_TIME_MAX: Duration = Duration::from_secs(10);
 /// Denials that the other clients can get for one citizen while a call is on its way.
@@ -36,7 +36,7 @@ const DENIALS_DURING_CALL_MAX: usize = 16;
 const CITIZENS_SERVED: Range<u64> = 1_000..5_096;
 
 /// The kinds of calls.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, strum::VariantArray)]
 pub enum LoadKind {
     /// Check whether a sale is allowed.
     Check,
@@ -82,42 +82,6 @@ pub enum LoadKind {
     Block,
 }
 
-impl LoadKind {
-    /// Every kind.
-    pub const ALL: [LoadKind; 21] = [
-        LoadKind::Check,
-        LoadKind::Sell,
-        LoadKind::Void,
-        LoadKind::Correct,
-        LoadKind::Slip,
-        LoadKind::List,
-        LoadKind::Repeat,
-        LoadKind::Conflict,
-        LoadKind::Resolve,
-        LoadKind::Stock,
-        LoadKind::Program,
-        LoadKind::OrLess,
-        LoadKind::Basket,
-        LoadKind::Settle,
-        LoadKind::SettleBySlip,
-        LoadKind::Register,
-        LoadKind::Import,
-        LoadKind::Undo,
-        LoadKind::Hold,
-        LoadKind::Grant,
-        LoadKind::Block,
-    ];
-}
-
-/// A call without an answer. Only a client of the same site can repeat it: from another site it would be another request
-/// with the same id.
-#[derive(Clone, Copy, Debug)]
-struct Open {
-    client: u32,
-    citizen: u64,
-    call: Call,
-}
-
 /// State shared by all clients.
 pub struct Load {
     cluster: Arc<Cluster>,
@@ -125,14 +89,15 @@ pub struct Load {
     env: Env,
     coverage: Coverage,
     extended: Option<Arc<ExtendedLoad>>,
+    recorder: Recorder,
     state: Mutex<State>,
 }
 
 #[derive(Default)]
 struct State {
     stopped: bool,
-    records: Vec<Record>,
-    open: Vec<Open>,
+    /// The calls without an answer whose clients have stopped.
+    open: Vec<Vec<Request>>,
     running: usize,
 }
 
@@ -142,6 +107,7 @@ impl Load {
         let extended = |_| ExtendedLoad::new(cluster.clone(), env.clone(), coverage.clone());
         Arc::new(Self {
             extended: plan.extended.map(extended),
+            recorder: Recorder::new(Scheme::Mask, cluster.clone(), env.clone()),
             cluster,
             plan,
             env,
@@ -162,8 +128,8 @@ impl Load {
 
     /// Starts every client.
     pub fn start(self: &Arc<Self>) {
-        self.lock().running = self.plan.load.clients as usize;
-        self.lock().stopped = false;
+        self.state.lock().running = self.plan.load.clients as usize;
+        self.state.lock().stopped = false;
         for number in 0..self.plan.load.clients {
             let client = Client::new(number, self.clone());
             self.env.spawn("client", client.run());
@@ -175,11 +141,11 @@ impl Load {
 
     /// Stops the clients and waits for their last calls.
     pub async fn stop(&self) {
-        self.lock().stopped = true;
+        self.state.lock().stopped = true;
         if let Some(extended) = &self.extended {
             extended.stop().await;
         }
-        while self.lock().running > 0 {
+        while self.state.lock().running > 0 {
             self.env.sleep(RETRY_PAUSE).await;
         }
     }
@@ -187,29 +153,9 @@ impl Load {
     /// Takes the answers at these positions out of the history, because a repair has lost them. Their requests count as unanswered,
     /// and are repeated in their order, as terminals do. Returns the number of those.
     pub fn lose_answers(&self, is_lost: impl Fn(Position) -> bool) -> usize {
-        let mut state = self.lock();
-        let mut lost = Vec::new();
-        state.records.retain_mut(|record| {
-            if !record.reply.position().is_some_and(&is_lost) {
-                return true;
-            }
-            let Record {
-                client,
-                citizen,
-                call,
-                ..
-            } = *record;
-            let cause = "a repair has lost it".to_owned();
-            record.reply = Reply::Unknown { cause };
-            lost.extend(call.request().map(|_| Open {
-                client,
-                citizen,
-                call,
-            }));
-            call.request().is_some()
-        });
-        let count = lost.len();
-        state.open.splice(..0, lost);
+        let count = self
+            .recorder
+            .lose_answers(&is_lost, &mut self.state.lock().open);
         count + self.extended().map_or(0, |it| it.lose_answers(is_lost))
     }
 
@@ -218,8 +164,8 @@ impl Load {
     /// # Errors
     /// A call is not answered.
     pub async fn resolve(&self) -> Result<(), String> {
-        let open = std::mem::take(&mut self.lock().open);
-        self.until_answered(open, ANSWER_TIME_MAX).await.map(drop)
+        let open = std::mem::take(&mut self.state.lock().open);
+        self.recorder.resolve(open).await
     }
 
     /// Repeats every request with an unknown outcome, then lists every citizen. The cluster must be healthy.
@@ -231,20 +177,7 @@ impl Load {
         if let Some(extended) = &self.extended {
             extended.settle().await?;
         }
-        // A list must start after an answer to be guaranteed to contain it.
-        self.env.sleep(RETRY_PAUSE).await;
-        let citizens: BTreeSet<u64> = {
-            let state = self.lock();
-            state.records.iter().map(|record| record.citizen).collect()
-        };
-        let lists = citizens.into_iter().map(|citizen| Open {
-            client: 0,
-            citizen,
-            call: Call::List,
-        });
-        self.until_answered(lists.collect(), ANSWER_TIME_MAX)
-            .await?;
-        Ok(())
+        self.recorder.list_everybody().await
     }
 
     /// Records a sale in every data shard. The cluster must be healthy.
@@ -270,21 +203,23 @@ impl Load {
     ) -> Result<Option<RequestId>, String> {
         let citizen = citizen_in(range)?;
         let request = request_id(self.env.unix_ms(), citizen);
-        let call = Call::Sell {
-            request,
-            quantity: 1,
-        };
-        let open = Open {
+        let sale = [request_of(
             client,
             citizen,
-            call,
-        };
-        let began = self.env.monotonic();
-        let reply = self.until_answered(vec![open], time_limit).await?;
+            Call::Sell {
+                request,
+                order: masks(1),
+            },
+        )];
+        let (began, gateway) = (self.env.monotonic(), u64::from(client) / SITES);
+        let reply = self
+            .recorder
+            .until_answered(&sale, gateway, began + time_limit)
+            .await?;
         let took = self.env.monotonic() - began;
-        match reply {
-            Some(Reply::Verdict(verdict)) if took <= time_limit => {
-                Ok(verdict.granted().then_some(request))
+        match reply.outcome() {
+            Some(outcome) if took <= time_limit => {
+                Ok((outcome == Outcome::Granted).then_some(request))
             }
             _ => Err(format!(
                 "the shard of {range} answers after {took:?}: {reply:?}"
@@ -303,17 +238,18 @@ impl Load {
         time_limit: Duration,
     ) -> Result<Duration, String> {
         let (citizen, mut longest) = (citizen_in(range)?, Duration::ZERO);
-        let (request, quantity) = (request_id(self.env.unix_ms(), citizen), 1);
-        for call in [Call::Sell { request, quantity }, Call::Check { quantity }] {
-            let open = Open {
-                client,
-                citizen,
-                call,
-            };
-            let began = self.env.monotonic();
-            let reply = self.call_within(open, gateway, time_limit).await;
+        let request = request_id(self.env.unix_ms(), citizen);
+        for call in [
+            Call::Sell {
+                request,
+                order: masks(1),
+            },
+            Call::Check(masks(1)),
+        ] {
+            let (call, began) = ([request_of(client, citizen, call)], self.env.monotonic());
+            let reply = self.recorder.call_within(&call, gateway, time_limit).await;
             longest = longest.max(self.env.monotonic() - began);
-            if !matches!(reply, Reply::Verdict(_)) {
+            if reply.answer().is_none() {
                 return Err(format!(
                     "{call:?} in {range} has no verdict within {time_limit:?}: {reply:?}"
                 ));
@@ -322,79 +258,22 @@ impl Load {
         Ok(longest)
     }
 
-    /// Repeats each call until it is answered. Returns the last reply.
-    async fn until_answered(
-        &self,
-        calls: Vec<Open>,
-        time_limit: Duration,
-    ) -> Result<Option<Reply>, String> {
-        let deadline = self.env.monotonic() + time_limit;
-        let mut last = None;
-        for open in calls {
-            let mut attempt = u64::from(open.client) / SITES;
-            loop {
-                let reply = self.call(open, attempt).await;
-                if is_answered(&open.call, &reply) {
-                    last = Some(reply);
-                    break;
-                }
-                if self.env.monotonic() > deadline {
-                    return Err(format!("{open:?} is not answered: {reply:?}"));
-                }
-                attempt += 1;
-                self.env.sleep(RETRY_PAUSE).await;
-            }
-        }
-        Ok(last)
-    }
-
-    /// Makes and records a call.
-    async fn call(&self, open: Open, choice: u64) -> Reply {
-        self.call_within(open, choice, self.plan.load.call_time_max)
-            .await
-    }
-
-    async fn call_within(&self, open: Open, choice: u64, time_limit: Duration) -> Reply {
-        let start_us = self.now_us();
-        let reply = self.send(open, choice, time_limit).await;
-        if let Some(position) = reply.position().filter(|_| open.call.request().is_some()) {
-            self.cluster.acknowledged(position);
-        }
-        self.lock().records.push(Record {
-            client: open.client,
-            start_us,
-            end_us: self.now_us(),
-            citizen: open.citizen,
-            call: open.call,
-            reply: reply.clone(),
-        });
-        reply
-    }
-
-    async fn send(&self, open: Open, choice: u64, time_limit: Duration) -> Reply {
-        let Some((gateway, env)) = self.cluster.gateway(choice) else {
-            return Reply::NotDone {
-                cause: "no gateway is running".to_owned(),
-            };
-        };
-        let site = Self::site_of(open.client);
-        let deadline = env.monotonic() + time_limit;
-        PointOfSale { site }
-            .call(&gateway, open.citizen, open.call, deadline)
-            .await
-    }
-
     /// Sends an answered request id with other content, which must be refused. Returns whether it was. The call is not
     /// part of the history.
-    async fn conflict(&self, open: Open, choice: u64) -> bool {
-        if may_soon_be_forgotten(&self.lock().records, open) {
+    async fn conflict(&self, request: Request, choice: u64) -> bool {
+        if may_soon_be_forgotten(&self.recorder.records.lock(), &request) {
             return false;
         }
-        let reply = self.send(open, choice, self.plan.load.call_time_max).await;
-        let refused = is_refused_as_conflict(&reply);
+        let request = [request];
+        let reply = &self
+            .recorder
+            .send(&request, choice, self.plan.load.call_time_max)
+            .await[0];
+        let refused = is_refused_as_conflict(reply);
         if refused == Some(false) {
-            let detail =
-                format!("{open:?} has the id of another request, and was answered with {reply:?}");
+            let detail = format!(
+                "{request:?} has the id of another request, and was answered with {reply:?}"
+            );
             self.cluster
                 .report("a request id names one request", detail);
         }
@@ -403,21 +282,16 @@ impl Load {
 
     /// The recorded calls.
     pub fn history(&self) -> History {
-        let rule = |limit| Rule::new(limit, WindowKind::CalendarWeek).may_deny(&[]);
-        let mut rules = Rules::one(ZONE, rule(LIMIT));
-        let second = |from_ms| rule(SECOND_LIMIT).from_ms(from_ms);
-        rules
-            .rules
-            .extend(self.cluster.second_rule_ms().map(second));
-        History::new(rules, self.lock().records.clone())
+        self.recorder.history()
     }
+}
 
-    fn now_us(&self) -> u64 {
-        u64::try_from(self.env.monotonic().as_micros()).unwrap_or(u64::MAX)
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+/// A call of a client at its site.
+fn request_of(client: u32, holder: u64, call: Call) -> Request {
+    Request {
+        site: Some(Load::site_of(client)),
+        holder,
+        call,
     }
 }
 
@@ -428,26 +302,15 @@ fn citizen_in(range: RingRange) -> Result<u64, String> {
     citizen.ok_or_else(|| format!("no citizen is in {range}"))
 }
 
-/// Whether the outcome of the call is known.
-fn is_answered(call: &Call, reply: &Reply) -> bool {
-    match (call, reply) {
-        (_, Reply::Unknown { .. }) => false,
-        (Call::Slip { .. }, Reply::NotDone { cause }) => cause.starts_with(REJECTED),
-        (_, Reply::NotDone { .. }) => false,
-        _ => true,
-    }
-}
-
 /// Whether the request was denied so many denials ago that its id may be free when another call with it arrives.
-fn may_soon_be_forgotten(records: &[Record], open: Open) -> bool {
-    let may_be_denied = |it: &&Record| match (it.call, &it.reply) {
-        (Call::Sell { .. }, Reply::Verdict(verdict)) => !verdict.granted() && !verdict.repeated,
-        (Call::Sell { .. }, Reply::Unknown { .. }) => true,
-        _ => false,
+fn may_soon_be_forgotten(records: &[Record], request: &Request) -> bool {
+    let may_be_denied = |record: &&Record| {
+        let call = record.summary();
+        let is_denied = call.failure.is_none() && !call.is_grant && !call.is_repeated;
+        call.holder == request.holder && call.is_sale && (is_denied || call.is_unknown)
     };
-    let of_citizen = records.iter().filter(|it| it.citizen == open.citizen);
-    let denials = of_citizen.filter(may_be_denied);
-    let since = denials.skip_while(|it| it.call.request() != open.call.request());
+    let denials = records.iter().filter(may_be_denied);
+    let since = denials.skip_while(|denial| denial.call.request() != request.call.request());
     since.count() + DENIALS_DURING_CALL_MAX > DENIALS_KEPT_MAX
 }
 
@@ -459,7 +322,7 @@ fn is_refused_as_conflict(reply: &Reply) -> Option<bool> {
             Some(rejection == "RequestIdConflict")
         }
         Reply::Unknown { .. } => None,
-        Reply::Verdict(_) | Reply::Voided(_) | Reply::HandedIn(_) | Reply::Listed(_) => Some(false),
+        Reply::Answer(_) => Some(false),
     }
 }
 
@@ -469,48 +332,31 @@ mod tests {
 
     #[test]
     fn the_id_of_an_old_denial_is_not_used_for_a_conflict() {
-        let sale = |number: u64| Call::Sell {
-            request: request_id(0, number),
-            quantity: 1,
+        let sale = |number| {
+            request_of(
+                0,
+                7,
+                Call::Sell {
+                    request: request_id(0, number),
+                    order: masks(1),
+                },
+            )
         };
-        let record = |number| Record {
-            client: 0,
-            start_us: 0,
-            end_us: 0,
-            citizen: 7,
-            call: sale(number),
-            reply: Reply::Unknown {
-                cause: String::new(),
-            },
-        };
+        let record = |number| sale(number).to_record(0, 0, Reply::unknown(""));
         let records: Vec<Record> = (0..DENIALS_KEPT_MAX as u64).map(record).collect();
-        let is_left_out = |number| {
-            let open = Open {
-                client: 0,
-                citizen: 7,
-                call: sale(number),
-            };
-            may_soon_be_forgotten(&records, open)
-        };
+        let is_left_out = |number| may_soon_be_forgotten(&records, &sale(number));
         assert!(is_left_out(0));
         assert!(!is_left_out(DENIALS_KEPT_MAX as u64 - 1));
     }
 
     #[test]
     fn a_conflict_is_recognised_by_its_cause() {
-        let not_done = |cause: &str| {
-            let cause = cause.to_owned();
-            is_refused_as_conflict(&Reply::NotDone { cause })
-        };
+        let not_done = |cause: &str| is_refused_as_conflict(&Reply::not_done(cause));
         assert_eq!(not_done("rejected: RequestIdConflict"), Some(true));
         assert_eq!(not_done("rejected: UnknownProgram"), Some(false));
         assert_eq!(not_done("not done: the shard has no leader"), None);
-        let cause = String::new();
-        assert_eq!(is_refused_as_conflict(&Reply::Unknown { cause }), None);
-        let listed = Reply::Listed(quorate_check::history::ListReply {
-            purchases: Vec::new(),
-            position: quorate_check::history::Position::default(),
-        });
+        assert_eq!(is_refused_as_conflict(&Reply::unknown("")), None);
+        let listed = quorate_check::history::answers::only(Outcome::Done);
         assert_eq!(is_refused_as_conflict(&listed), Some(false));
     }
 }

@@ -131,11 +131,11 @@ impl Network {
         }
     }
 
-    /// Adds a process. `serve`: the node, if it serves already; gateways serve nothing.
-    pub fn up(&self, process: ProcessId, env: Env, serve: Option<Arc<RunningNode>>) {
+    /// Adds a process that serves nothing yet.
+    pub fn up(&self, process: ProcessId, env: Env) {
         let mut state = self.lock();
         state.starts += 1;
-        let run = state.starts;
+        let (run, serve) = (state.starts, None);
         state.processes.insert(process, Up { run, env, serve });
     }
 
@@ -152,17 +152,7 @@ impl Network {
         let (ending, noticed) = {
             let mut state = self.lock();
             state.processes.remove(&process);
-            let is_own = |stream: &OpenStream| stream.from == process || stream.to == process;
-            let ended: Vec<u64> = state
-                .streams
-                .iter()
-                .filter(|(_, stream)| is_own(stream))
-                .map(|(number, _)| *number)
-                .collect();
-            let ending: Vec<OpenStream> = ended
-                .iter()
-                .filter_map(|number| state.streams.remove(number))
-                .collect();
+            let ending = state.take_streams(|from, to| from == process || to == process);
             (ending, state.notice_after())
         };
         let after = if silent { noticed } else { Duration::ZERO };
@@ -172,11 +162,7 @@ impl Network {
             } else {
                 (stream.back, stream.forth)
             };
-
-            if let Some(pipe) = theirs.upgrade() {
-                self.end_later(pipe, after);
-            }
-            if let Some(pipe) = mine.upgrade() {
+            for pipe in [theirs, mine].iter().filter_map(Weak::upgrade) {
                 self.end_later(pipe, after);
             }
         }
@@ -320,22 +306,8 @@ impl Network {
 
     /// Breaks every stream between two processes and returns their number. Some of the messages in flight still arrive.
     pub fn break_connections(&self, one: ProcessId, other: ProcessId) -> usize {
-        let broken: Vec<OpenStream> = {
-            let mut state = self.lock();
-            let between = |stream: &OpenStream| {
-                (stream.from, stream.to) == (one, other) || (stream.from, stream.to) == (other, one)
-            };
-            let numbers: Vec<u64> = state
-                .streams
-                .iter()
-                .filter(|(_, stream)| between(stream))
-                .map(|(number, _)| *number)
-                .collect();
-            numbers
-                .iter()
-                .filter_map(|number| state.streams.remove(number))
-                .collect()
-        };
+        let is_between = |from, to| (from, to) == (one, other) || (from, to) == (other, one);
+        let broken = self.lock().take_streams(is_between);
         let count = broken.len();
         for pipe in broken
             .into_iter()
@@ -510,6 +482,14 @@ impl Network {
 }
 
 impl State {
+    /// Removes the streams with these ends, oldest first.
+    fn take_streams(&mut self, has_ends: impl Fn(ProcessId, ProcessId) -> bool) -> Vec<OpenStream> {
+        let taken = self
+            .streams
+            .extract_if(.., |_, stream| has_ends(stream.from, stream.to));
+        taken.map(|(_, stream)| stream).collect()
+    }
+
     fn pipes(&self, from: ProcessId, to: ProcessId) -> Vec<Arc<Pipe>> {
         let streams = self.streams.values();
         streams

@@ -7,7 +7,6 @@ use std::time::Duration;
 use quorate_core::version::SUPPORTED;
 use quorate_node::ShardLimits;
 use quorate_node::seams::Upkeep;
-use quorate_proto::ids::ClusterVersion;
 use quorate_proto::version::SupportedVersions;
 
 use crate::faults::FaultKind;
@@ -170,16 +169,8 @@ impl Plan {
             nodes,
             zones: if nodes == 5 && prng.one_in(2) { 5 } else { 3 },
             first_build: if !has_outage && prng.one_in(8) {
-                // As 0.2.0 or as 0.3.0. Seeds with an extended program are of both kinds.
-                let is_older = (seed / 8).is_multiple_of(2);
-                SupportedVersions {
-                    first: ClusterVersion::FIRST,
-                    last: if is_older {
-                        ClusterVersion::FIRST
-                    } else {
-                        ClusterVersion::FIFTH
-                    },
-                }
+                // As the last release.
+                SupportedVersions::only(SUPPORTED.first)
             } else {
                 SUPPORTED
             },
@@ -273,12 +264,6 @@ impl Plan {
     pub fn has_right_clocks(&self) -> bool {
         let mut clocks = self.clocks.range(1..=self.nodes);
         clocks.all(|(_, clock)| clock.skew_ms.abs() <= SKEW_MS_RIGHT)
-    }
-
-    /// Whether the cluster has numbered imports, holds, grants and the feed from its founding on.
-    #[must_use]
-    pub fn begins_at_sixth(&self) -> bool {
-        self.first_build.last >= ClusterVersion::SIXTH
     }
 
     /// Every node.
@@ -481,7 +466,7 @@ mod tests {
     #[test]
     fn the_first_seeds_have_every_fault_and_cluster_size() {
         let plans: Vec<Plan> = (0..200).map(Plan::new).collect();
-        for kind in FaultKind::ALL {
+        for &kind in <FaultKind as strum::VariantArray>::VARIANTS {
             let planned = |plan: &Plan| plan.faults.iter().any(|fault| fault.kind == kind);
             assert!(plans.iter().any(planned), "{kind:?}");
         }

@@ -1,34 +1,39 @@
-//! A terminal at a site: sends the calls of a history to a gateway, and returns the replies.
+//! Sends the calls of a history to a gateway, as commands and queries, and returns the replies.
 //!
 //! Sessions and national IDs are not simulated.
+
+pub(crate) mod programs;
+pub(crate) mod replies;
 
 use std::num::NonZeroU32;
 use std::time::Duration;
 
-use quorate_check::history::{
-    Call, ListReply, Position, Purchase, Reply, SlipReply, Verdict, VoidReply,
-};
+use quorate_check::history::{Call, Order, Reply, Row};
 use quorate_gateway::seams::{Dispatch, DispatchError, RecordKeys};
-use quorate_proto::command::{GatewayCommand, RecordSale, RecordSlip, VoidSale};
+use quorate_proto::balance::HolderQuery;
+use quorate_proto::command::{CommandBody, RecordSale, RecordSlip, SettleSale, VoidSale};
+use quorate_proto::grant::GiveGrant;
 use quorate_proto::id_scheme::IdScheme;
 use quorate_proto::ids::{CitizenKey, DeviceId, ProgramId, SiteCode, SiteKey, SiteType};
-use quorate_proto::outcome::{Outcome, SlipResult};
 use quorate_proto::pepper::PepperName;
-use quorate_proto::query::{Answer, Query};
-use quorate_proto::sale::{self, Claims, Correction, Sale, SaleRequest, SaleSite, VoidBy};
+use quorate_proto::query::Query;
+use quorate_proto::register::update::{CorrectRow, RowUpdate, SetHold};
+use quorate_proto::register::{BlockCards, Entitlement, Hold};
+use quorate_proto::sale::{Claims, Correction, Goods, SaleRequest, SaleSite, Terms, VoidBy};
 use quorate_proto::site::Region;
-use quorate_proto::v1::LogPosition;
+use quorate_workload::Request;
 pub use quorate_workload::request_id;
 
-/// The cause of [`Reply::NotDone`] starts with this if the shard has rejected the request.
-pub const REJECTED: &str = "rejected: ";
+pub use programs::{Scheme, masks};
+use programs::{parse, steps};
+pub use replies::REJECTED;
 
 /// The peppers that every gateway has. A cluster starts with the first.
 pub const PEPPERS: [PepperName; 2] = [PepperName(0), PepperName(1 << 32)];
 
 /// The program that every run has.
 pub fn program() -> ProgramId {
-    ProgramId::parse("mask").expect("a valid id")
+    Scheme::Mask.id()
 }
 
 /// The only device of each site.
@@ -36,11 +41,11 @@ pub fn device() -> DeviceId {
     DeviceId::parse("device").expect("a valid id")
 }
 
-/// The keys of a citizen under all peppers.
-pub(crate) fn record_keys(citizen: u64) -> RecordKeys {
+/// The keys of a citizen under all peppers. Both programs have the same citizens.
+pub(crate) fn record_keys(scheme: Scheme, citizen: u64) -> RecordKeys {
     let key = |pepper: PepperName| (pepper, citizen_key(citizen ^ pepper.0));
     RecordKeys {
-        program: program(),
+        program: scheme.id(),
         by_pepper: PEPPERS.map(key).into(),
     }
 }
@@ -65,121 +70,168 @@ pub fn site_key(site: u64) -> SiteKey {
     SiteKey::of(&site_code(site))
 }
 
-/// A terminal at a site.
-#[derive(Clone, Copy, Debug)]
-pub struct PointOfSale {
-    /// The site.
-    pub site: u64,
-}
-
-impl PointOfSale {
-    /// Makes a call through this gateway. `deadline` is on the gateway's monotonic clock.
-    pub async fn call(
-        self,
-        gateway: &Dispatch,
-        citizen: u64,
-        call: Call,
-        deadline: Duration,
-    ) -> Reply {
-        let keys = record_keys(citizen);
-        if call.request().is_some() {
-            let result = gateway.write_about(&keys, |key| self.command(key, call), deadline);
-            return written(result.await, |outcome, at| {
-                reply_to_command(outcome, place(at))
-            });
-        }
+/// Sends a request that is no part of a file. `deadline` is on the gateway's monotonic clock.
+pub async fn send(
+    gateway: &Dispatch,
+    scheme: Scheme,
+    request: &Request,
+    deadline: Duration,
+) -> Reply {
+    let (keys, call) = (record_keys(scheme, request.holder), &request.call);
+    let replied = if call.request().is_some() {
+        let written = gateway.write_about(&keys, |key| command(scheme, request, key), deadline);
+        written
+            .await
+            .map(|(outcome, at)| replies::to_command(scheme, call, &outcome, at))
+    } else {
         let query = |citizen| match call {
-            Call::Check { quantity } => Query::Check(self.sale(citizen, quantity)),
+            Call::Check(order) => Query::Check(sale(scheme, request, citizen, order)),
             _ => Query::Sales {
                 citizen,
-                program: program(),
+                program: scheme.id(),
                 after: Vec::new(),
             },
         };
-        match gateway.read_about(&keys, query, deadline).await {
-            Ok((answer, at)) => reply_to_query(answer, place(at)),
-            Err(error) => not_done(cause(&error)),
-        }
-    }
+        let read = gateway.read_about(&keys, query, deadline);
+        read.await
+            .map(|(answer, at)| replies::to_query(scheme, call, &answer, at))
+    };
+    replied.unwrap_or_else(|error| match error {
+        DispatchError::OutcomeUnknown => Reply::unknown(error),
+        _ => Reply::not_done(cause(&error)),
+    })
+}
 
-    fn command(self, citizen: CitizenKey, call: Call) -> GatewayCommand {
-        let void = |request_id, sale_request_id, by| {
-            GatewayCommand::VoidSale(VoidSale {
-                request_id,
-                citizen,
-                program: program(),
-                sale_request_id,
-                by,
-                claims: Claims::default(),
-            })
-        };
-        match call {
-            Call::Check { .. } | Call::List => unreachable!("a query has no request id"),
-            Call::Sell { request, quantity } => GatewayCommand::RecordSale(RecordSale {
-                request_id: request,
-                sale: self.sale(citizen, quantity),
-            }),
-            Call::Void { request, sale } => void(request, sale, VoidBy::Site(site_code(self.site))),
-            Call::Correct { request, sale } => {
-                void(request, sale, VoidBy::Administrator(correction()))
-            }
-            Call::Slip {
-                request,
-                quantity,
-                sold_ms,
-            } => GatewayCommand::RecordSlip(RecordSlip {
-                request_id: request,
-                sale: self.sale(citizen, quantity),
-                sold_at_ms: sold_ms,
-                device_id: device(),
-                sequence: 1,
-                answered_at_ms: None,
-            }),
+fn command(scheme: Scheme, asked: &Request, citizen: CitizenKey) -> CommandBody {
+    let (program, claims) = (scheme.id(), Claims::default());
+    let by = asked.site.map_or_else(
+        || VoidBy::Administrator(correction()),
+        |site| VoidBy::Site(site_code(site)),
+    );
+    match &asked.call {
+        Call::Check(_) | Call::List => unreachable!("a query has no request id"),
+        Call::Import { .. } | Call::Undo { .. } => {
+            unreachable!("a numbered import takes several commands")
         }
-    }
-
-    pub(crate) fn sale(self, citizen: CitizenKey, quantity: u32) -> SaleRequest {
-        let quantity = NonZeroU32::new(quantity).expect("the load has no empty sales");
-        SaleRequest {
+        Call::Sell { request, order } => CommandBody::RecordSale(RecordSale {
+            request_id: *request,
+            sale: sale(scheme, asked, citizen, order),
+        }),
+        Call::Slip {
+            request,
+            order,
+            sold_ms,
+        } => CommandBody::RecordSlip(RecordSlip {
+            request_id: *request,
+            sale: sale(scheme, asked, citizen, order),
+            sold_at_ms: *sold_ms,
+            device_id: device(),
+            sequence: 1,
+            answered_at_ms: None,
+        }),
+        Call::Settle {
+            request,
+            sale,
+            lines,
+        } => CommandBody::SettleSale(SettleSale {
+            request_id: *request,
             citizen,
-            program: program(),
-            goods: quantity.into(),
-            site: SaleSite {
-                code: site_code(self.site),
-                site_type: SiteType::PHARMACY,
-                region: Region::new("Seoul").expect("a short name"),
-            },
-            claims: Claims::default(),
-            proxy: None,
-            site_suspended: false,
-            id_scheme: IdScheme::KrRrn,
-            id_mismatch: false,
-            terms: None,
-        }
+            program,
+            sale_request_id: *sale,
+            by,
+            claims,
+            lines: lines.iter().map(steps).collect(),
+        }),
+        Call::Void { request, sale } => CommandBody::VoidSale(VoidSale {
+            request_id: *request,
+            citizen,
+            program,
+            sale_request_id: *sale,
+            by,
+            claims,
+        }),
+        Call::Correct {
+            row, decided_ms, ..
+        } => CommandBody::CorrectRow(CorrectRow {
+            citizen,
+            program,
+            statement: RowUpdate::of(entitlement(row)),
+            decided_ms: *decided_ms,
+        }),
+        &Call::Hold {
+            is_held,
+            decided_ms,
+            ..
+        } => CommandBody::SetHold(SetHold {
+            citizen,
+            program,
+            hold: Hold::new(is_held, decided_ms),
+        }),
+        Call::Grant { request, lines } => CommandBody::GiveGrant(GiveGrant::new(
+            *request,
+            HolderQuery::new(citizen, program, claims, IdScheme::KrRrn, None),
+            lines.iter().map(steps).collect(),
+            correction().case_number,
+        )),
+        &Call::Block { below_serial, .. } => CommandBody::BlockCards(BlockCards {
+            citizen,
+            program,
+            below_serial,
+        }),
+    }
+}
+
+fn sale(scheme: Scheme, request: &Request, citizen: CitizenKey, order: &Order) -> SaleRequest {
+    // Terminals that sell masks name no product, and have no terms.
+    let takes_lines = scheme == Scheme::Grain;
+    let mut lines = order.lines.iter().map(steps).map(|(product, steps)| Goods {
+        quantity: NonZeroU32::new(steps).expect("the load has no empty lines"),
+        product: takes_lines.then_some(product),
+    });
+    SaleRequest {
+        citizen,
+        program: scheme.id(),
+        goods: lines.next().expect("an order has a line"),
+        site: SaleSite {
+            code: site_code(request.site.expect("only sites sell")),
+            site_type: SiteType::PHARMACY,
+            region: Region::new("Seoul").expect("a short name"),
+        },
+        claims: Claims::default(),
+        proxy: None,
+        site_suspended: false,
+        id_scheme: IdScheme::KrRrn,
+        id_mismatch: false,
+        terms: takes_lines.then(|| {
+            Box::new(Terms {
+                more: lines.collect(),
+                or_less: order.or_less,
+                exception: order.exception.as_deref().map(parse),
+                card_serial: order.card,
+            })
+        }),
+    }
+}
+
+pub(crate) fn entitlement(row: &Row) -> Entitlement {
+    Entitlement {
+        class: parse(&row.class),
+        members: row.members,
+        until: row.until,
+        then: row.then.as_deref().map(parse),
+        from: None,
+        reference: None,
+        site: None,
+        next: None,
     }
 }
 
 /// What an administrator states with a change of a sale.
-pub(crate) fn correction() -> Correction {
+fn correction() -> Correction {
     Correction {
         case_number: "case".to_owned(),
         reason: "sold in error".to_owned(),
         operator: "operator".to_owned(),
-    }
-}
-
-/// The reply to a command. An unexpected outcome counts as unknown, because the command was decided.
-pub fn written(
-    result: Result<(Outcome, LogPosition), DispatchError>,
-    reply: impl FnOnce(Outcome, LogPosition) -> Option<Reply>,
-) -> Reply {
-    let unknown = |cause: String| Reply::Unknown { cause };
-    match result {
-        Ok((outcome, at)) => {
-            reply(outcome, at).unwrap_or_else(|| unknown("an unexpected outcome".to_owned()))
-        }
-        Err(error @ DispatchError::OutcomeUnknown) => unknown(error.to_string()),
-        Err(error) => not_done(cause(&error)),
     }
 }
 
@@ -188,80 +240,5 @@ pub(crate) fn cause(error: &DispatchError) -> String {
     match error {
         DispatchError::Rejected(error) => format!("{REJECTED}{:?}", error.kind),
         error => error.to_string(),
-    }
-}
-
-fn not_done(cause: impl ToString) -> Reply {
-    Reply::NotDone {
-        cause: cause.to_string(),
-    }
-}
-
-fn reply_to_query(answer: Answer, position: Position) -> Reply {
-    match answer {
-        Answer::Check(answer) => Reply::Verdict(verdict(&answer, false, position)),
-        Answer::Sales(sales) => Reply::Listed(ListReply {
-            purchases: purchases(&sales.rows),
-            position,
-        }),
-        _ => not_done("an unexpected answer"),
-    }
-}
-
-fn reply_to_command(outcome: Outcome, position: Position) -> Option<Reply> {
-    Some(match outcome {
-        Outcome::Record(record) => {
-            Reply::Verdict(verdict(&record.verdict, record.repeated, position))
-        }
-        Outcome::Void(void) => Reply::Voided(VoidReply {
-            refused: void.refused,
-            quantity: void.quantity,
-            remaining: void.remaining,
-            decided_ms: void.decided_at_ms,
-            repeated: void.repeated,
-            position,
-        }),
-        Outcome::Slip(slip) => match slip.result {
-            SlipResult::Rejected(reason) => not_done(format!("{REJECTED}{reason}")),
-            SlipResult::AwaitsConfirmation => not_done("it has more units than one sale may have"),
-            outcome => Reply::HandedIn(SlipReply {
-                outcome,
-                over_by: slip.over_by,
-                remaining: slip.remaining,
-                position,
-            }),
-        },
-        _ => return None,
-    })
-}
-
-fn verdict(verdict: &sale::Verdict, repeated: bool, position: Position) -> Verdict {
-    Verdict {
-        denied: verdict.denied,
-        remaining: verdict.remaining,
-        limit: verdict.limit,
-        window_ms: verdict.window,
-        decided_ms: verdict.decided_at_ms,
-        purchases: purchases(&verdict.sales),
-        repeated,
-        position,
-    }
-}
-
-fn purchases(sales: &[Sale]) -> Vec<Purchase> {
-    let purchase = |sale: &Sale| Purchase {
-        request: sale.request_id,
-        quantity: sale.quantity(),
-        voided: sale.void().is_some(),
-    };
-    sales.iter().map(purchase).collect()
-}
-
-pub(crate) fn place(at: LogPosition) -> Position {
-    Position {
-        shard: at.shard,
-        term: at.term,
-        index: at.log_index,
-        ordinal: at.ordinal,
     }
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use futures_util::future::try_join_all;
-use quorate_check::facts::Shelf;
+use quorate_check::history::Listed;
 use quorate_link::Env;
 use quorate_proto::cluster::ShardInfo;
 use quorate_proto::ids::RequestId;
@@ -18,7 +18,7 @@ use crate::invariants::Violation;
 use crate::load::Load;
 use crate::net::ProcessId;
 use crate::plan::{SITES, SKEW_MS_RIGHT};
-use crate::point_of_sale::site_key;
+use crate::point_of_sale::{Scheme, site_key};
 use crate::shelves;
 
 /// A shard with a majority decides within this time.
@@ -138,8 +138,8 @@ impl Progress<'_> {
         let Some((gateway, env)) = self.cluster.gateway(site) else {
             return false;
         };
-        let shelf = shelves::shelf(&gateway, env.monotonic(), site).await;
-        shelf.is_ok_and(|shelf| shelf.listed.contains(&Shelf::sale(request, 1, false)))
+        let stock = shelves::stock(&gateway, env.monotonic(), Scheme::Mask, site).await;
+        stock.is_ok_and(|stock| stock[0].listed.contains(&Listed::whole(request, 1, false)))
     }
 
     /// Lowers the limit, as early as every node is bound to know it in time. Returns when all clocks have reached the new rule,

@@ -4,31 +4,30 @@
 //! ended and all nodes started; in some runs, progress is checked during an outage; it is checked on long lines and slow disks; in some
 //! runs, lost shards are repaired; every unknown outcome is resolved, the outboxes drain, replicas are compared, and the history is checked.
 
-mod extended;
 mod feed;
+mod history;
 mod lasting;
 mod outage;
 mod rehearsal;
 mod repair;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_check::check_on;
-use quorate_check::facts::{Fact, Shelf, Totals};
-use quorate_check::history::{Call, Reply};
+use quorate_check::history::Call;
 use quorate_core::keys;
-use quorate_core::ledger::ShardFacts;
+use quorate_core::ledger::ShardMeta;
 use quorate_link::Env;
 use quorate_link::env::with_current_env;
 use quorate_proto::cluster::SettingChange;
-use quorate_proto::command::GatewayCommand;
-use quorate_proto::ids::{ClusterVersion, ShardId, SiteType};
+use quorate_proto::command::CommandBody;
+use quorate_proto::ids::{ShardId, SiteType};
 use quorate_proto::operation::OperationKind;
 use quorate_proto::site::{Region, SiteProfile};
 use quorate_proto::storage;
+use quorate_workload::Request;
 use tokio::sync::oneshot;
 
 use crate::bug::Bug;
@@ -42,9 +41,8 @@ use crate::invariants::{Disks, Invariants, OnDisk, Violation};
 use crate::load::Load;
 use crate::net::{Network, ProcessId};
 use crate::plan::{CITIZENS, Plan, SITES, SMALL_NODES_MAX, START_UNIX_MS};
-use crate::point_of_sale::{PEPPERS, PointOfSale, site_code, site_key};
+use crate::point_of_sale::{self, PEPPERS, Scheme, masks, site_code, site_key};
 use crate::prng::{Prng, mix};
-use crate::shelves;
 use crate::trace::{Log, LogSink};
 
 /// Time limit for a new cluster to serve.
@@ -272,7 +270,7 @@ impl Disks for DiskViews {
 fn has_merged(disk: &SimDisk, shard: ShardId) -> bool {
     let later = (shard.get() + 1..=shard.get() + LATER_SHARDS_MAX).map(ShardId);
     let rows = later.filter_map(|it| disk.flushed_state(&keys::facts(it)));
-    let mut facts = rows.filter_map(|row| quorate_core::codec::decode::<ShardFacts>(&row).ok());
+    let mut facts = rows.filter_map(|row| quorate_core::codec::decode::<ShardMeta>(&row).ok());
     facts.any(|it| it.predecessors().any(|part| part == shard))
 }
 
@@ -358,8 +356,7 @@ impl Driver {
         {
             self.invariants.report("the feed has every sale once", what);
         }
-        let (totals, calls) = self.check_extended(totals).await;
-        let calls = calls + self.check_history(totals).await;
+        let calls = self.check_histories(totals).await;
         let lost = self
             .coverage
             .counts()
@@ -403,17 +400,14 @@ impl Driver {
         while !self.cluster.gateways_are_ready() {
             self.wait(deadline, &what).await?;
         }
-        while self.plan.first_build.last >= ClusterVersion::SECOND
-            && !self.cluster.has_founding_id()
-        {
+        while !self.cluster.has_founding_id() {
             self.wait(deadline, "the founding has no id").await?;
         }
         what = "the program is not recorded".to_owned();
         while !self.cluster.change_program(0).await {
             self.wait(deadline, &what).await?;
         }
-        while self.plan.first_build.last >= ClusterVersion::FIFTH
-            && let Some(extended) = self.load.extended()
+        while let Some(extended) = self.load.extended()
             && !extended.put_program(0).await
         {
             self.wait(deadline, "the extended program is not recorded")
@@ -453,7 +447,7 @@ impl Driver {
         let Some((gateway, env)) = self.cluster.gateway(site) else {
             return false;
         };
-        let command = GatewayCommand::PutSites(vec![site_profile(site)]);
+        let command = CommandBody::PutSites(vec![site_profile(site)]);
         let deadline = env.monotonic() + self.plan.load.call_time_max;
         let position = site_key(site).position();
         gateway.write(position, &command, deadline).await.is_ok()
@@ -464,10 +458,13 @@ impl Driver {
             return false;
         };
         let deadline = env.monotonic() + self.plan.load.call_time_max;
-        let call = Call::Check { quantity: 1 };
-        let point_of_sale = PointOfSale { site: 0 };
-        let reply = point_of_sale.call(&gateway, citizen, call, deadline).await;
-        matches!(reply, Reply::Verdict(_))
+        let check = Request {
+            site: Some(0),
+            holder: citizen,
+            call: Call::Check(masks(1)),
+        };
+        let reply = point_of_sale::send(&gateway, Scheme::Mask, &check, deadline).await;
+        reply.answer().is_some()
     }
 
     /// After all faults have ended: waits until the cluster is healthy, every call is answered, and the outboxes are empty.
@@ -510,69 +507,6 @@ impl Driver {
             self.wait(deadline, "a transfer of leadership is not cancelled")
                 .await?;
         }
-    }
-
-    /// Checks the history together with the cluster's totals and the sites' stock. Returns the number of calls.
-    async fn check_history(&self, totals: Totals) -> usize {
-        let mut history = self.load.history();
-        history.facts.push(Fact::Totals(totals));
-        if self.has_replaced_pepper() {
-            self.coverage.event(Event::PepperReplaced, 1);
-            history.facts.push(Fact::PepperReplaced {});
-        }
-        let clients: BTreeSet<u32> = history.records.iter().map(|record| record.client).collect();
-        for site in 0..SITES {
-            match self.shelf(site).await {
-                Some(shelf) if self.plan.repair.is_some() => {
-                    self.check_repaired_shelf(site, &shelf, &history.records);
-                }
-                Some(shelf) => history.facts.push(Fact::Shelf(Shelf {
-                    clients: clients
-                        .iter()
-                        .copied()
-                        .filter(|client| Load::site_of(*client) == site)
-                        .collect(),
-                    expected_received: self.cluster.shelves().received(site),
-                    ..shelf
-                })),
-                None => self
-                    .invariants
-                    .report("stock", format!("site {site} does not answer")),
-            }
-        }
-        let report = check_on(&history, 1);
-        self.coverage.skipped_in_history(&report.skipped);
-        self.log.write(format_args!("{report}"));
-        for violation in &report.violations {
-            self.invariants.report("history", violation.to_string());
-        }
-        if !report.passed() {
-            self.log_records(&history.records);
-        }
-        self.coverage
-            .event(Event::UnknownOutcome, report.unknown as u64);
-        self.coverage
-            .event(Event::OverQuota, report.slips_over_quota as u64);
-        report.calls
-    }
-
-    /// Logs the records of a history with the line numbers by which its violations name them.
-    fn log_records(&self, records: &[impl fmt::Debug]) {
-        for (line, record) in (2..).zip(records) {
-            self.log.write(format_args!("line {line}: {record:?}"));
-        }
-    }
-
-    async fn shelf(&self, site: u64) -> Option<Shelf> {
-        for attempt in 0..100 {
-            if let Some((gateway, env)) = self.cluster.gateway(attempt)
-                && let Ok(shelf) = shelves::shelf(&gateway, env.monotonic(), site).await
-            {
-                return Some(shelf);
-            }
-            self.env.sleep(PAUSE).await;
-        }
-        None
     }
 }
 

@@ -1,9 +1,9 @@
 //! Runs many seeds on several threads, and sums up their results.
 
 use std::fmt::Write as _;
+use std::ops::Range;
 use std::path::Path;
 use std::process::ExitCode;
-use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressStyle};
@@ -64,40 +64,23 @@ pub(crate) fn many(first: u64, end: u64, threads: usize, summary: Option<&Path>)
     if let Ok(style) = style {
         bar.set_style(style);
     }
-    let (next, stop) = (AtomicU64::new(first), AtomicBool::new(false));
     let sum = Mutex::new(Sum::default());
     let began = now();
-    std::thread::scope(|scope| {
-        for _ in 0..threads.max(1) {
-            scope.spawn(|| {
-                while !stop.load(Ordering::Relaxed) {
-                    let seed = next.fetch_add(1, Ordering::Relaxed);
-                    if seed >= end {
-                        return;
-                    }
-                    let outcome = run(seed, None);
-                    bar.inc(1);
-                    let mut sum = sum.lock();
-                    if !outcome.passed() {
-                        let print = || eprintln!("{outcome}\n  replay with: make sim SEED={seed}");
-                        bar.suspend(print);
-                        bar.set_message(format!("({} failed)", sum.failures.len() + 1));
-                    }
-                    sum.add(outcome);
-                    if bar.is_hidden() && sum.seeds % SEEDS_PER_LINE == 0 {
-                        let (run, failed) = (sum.seeds, sum.failures.len());
-                        let seconds = began.elapsed().as_secs();
-                        eprintln!(
-                            "{run} of {} seeds in {seconds} s, {failed} failed",
-                            end - first
-                        );
-                    }
-                    if sum.failures.len() >= FAILURES_MAX {
-                        stop.store(true, Ordering::Relaxed);
-                    }
-                }
-            });
+    run_until(first..end, threads, |seed| {
+        let outcome = run(seed, None);
+        bar.inc(1);
+        let mut sum = sum.lock();
+        if !outcome.passed() {
+            bar.suspend(|| eprintln!("{outcome}\n  replay with: make sim SEED={seed}"));
+            bar.set_message(format!("({} failed)", sum.failures.len() + 1));
         }
+        sum.add(outcome);
+        if bar.is_hidden() && sum.seeds % SEEDS_PER_LINE == 0 {
+            let (run, failed) = (sum.seeds, sum.failures.len());
+            let (all, seconds) = (end - first, began.elapsed().as_secs());
+            eprintln!("{run} of {all} seeds in {seconds} s, {failed} failed");
+        }
+        sum.failures.len() >= FAILURES_MAX
     });
     let wall = began.elapsed();
     bar.finish_and_clear();
@@ -125,6 +108,21 @@ pub(crate) fn many(first: u64, end: u64, threads: usize, summary: Option<&Path>)
     } else {
         ExitCode::FAILURE
     }
+}
+
+/// Passes ascending seeds to `run_seed` on several threads, until it returns true. Runs that have begun by then are finished.
+pub(crate) fn run_until(seeds: Range<u64>, threads: usize, run_seed: impl Fn(u64) -> bool + Sync) {
+    let seeds = Mutex::new(seeds);
+    let next = || seeds.lock().next();
+    std::thread::scope(|scope| {
+        for _ in 0..threads.max(1) {
+            scope.spawn(|| {
+                if std::iter::from_fn(next).any(&run_seed) {
+                    *seeds.lock() = 0..0;
+                }
+            });
+        }
+    });
 }
 
 #[expect(

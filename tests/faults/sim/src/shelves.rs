@@ -3,21 +3,25 @@
 use std::time::Duration;
 
 use parking_lot::Mutex;
-use quorate_check::facts::Shelf;
+use quorate_check::history::{Listed, Stock, Supply};
 use quorate_gateway::seams::{Dispatch, DispatchError};
-use quorate_proto::command::GatewayCommand;
+use quorate_proto::command::CommandBody;
 use quorate_proto::ids::{ProductId, RequestId};
 use quorate_proto::outcome::{Outcome, StockOutcome};
 use quorate_proto::query::{Answer, PageRequest, Query, TimeRange};
-use quorate_proto::stock::{ListedSale, StockChange, StockChangeKind, StockRecord};
+use quorate_proto::stock::{StockChange, StockChangeKind};
 
 use crate::cluster::Cluster;
-use crate::point_of_sale::{device, program, request_id, site_code, site_key};
+use crate::plan::START_UNIX_MS;
+use crate::point_of_sale::{Scheme, device, program, request_id, site_code, site_key};
 
 /// For one call.
 const CALL_TIME_MAX: Duration = Duration::from_secs(3);
 /// Rows of one page.
 const PAGE_ROWS: u32 = 200;
+
+/// A slip is of the day of the run, or too old for the list of its site.
+const LISTED_FROM_MS: i64 = START_UNIX_MS - 24 * 60 * 60 * 1000;
 
 /// The goods that were entered at all sites.
 #[derive(Default)]
@@ -53,7 +57,7 @@ impl Shelves {
             return false;
         };
         let product = ProductId::from(program());
-        let command = GatewayCommand::ChangeStock {
+        let command = CommandBody::ChangeStock {
             site_code: site_code(received.site),
             change: StockChange {
                 request_id: received.request,
@@ -113,56 +117,17 @@ impl Shelves {
     }
 }
 
-/// What a site reports of all products.
-pub(crate) struct Reported {
-    stock: Vec<(ProductId, StockRecord)>,
-    sales: Vec<ListedSale>,
-}
-
-impl Reported {
-    /// The stock and the sales of one product.
-    pub(crate) fn of(
-        &self,
-        product: ProductId,
-    ) -> (StockRecord, impl Iterator<Item = &ListedSale>) {
-        let stock = self.stock.iter().find(|(id, _)| *id == product);
-        let sales = self
-            .sales
-            .iter()
-            .filter(move |it| it.sale.product == product);
-        (stock.map(|(_, record)| *record).unwrap_or_default(), sales)
-    }
-}
-
-/// The stock and the sales of `mask` that a site reports.
+/// What a site reports of each product of a program. Only masks are received, and the caller knows how many of them to expect.
+/// `now` is on the gateway's monotonic clock.
 ///
 /// # Errors
 /// The site did not answer.
-pub async fn shelf(gateway: &Dispatch, now: Duration, site: u64) -> Result<Shelf, DispatchError> {
-    let reported = reported(gateway, now, site).await?;
-    let (stock, sales) = reported.of(ProductId::from(program()));
-    let listed = sales.map(|row| {
-        let undone = row.sale.voided_at_ms.is_some();
-        Shelf::sale(row.request_id, row.sale.quantity, undone)
-    });
-    Ok(Shelf {
-        site: site_code(site).to_string(),
-        received: stock.received,
-        adjusted: stock.adjusted,
-        sold: stock.sold,
-        voided: stock.voided,
-        on_hand: stock.on_hand(),
-        listed: listed.collect(),
-        ..Shelf::default()
-    })
-}
-
-/// Reads the stock of a site, and its whole list of sales. `now` is on the gateway's monotonic clock.
-pub(crate) async fn reported(
+pub async fn stock(
     gateway: &Dispatch,
     now: Duration,
+    scheme: Scheme,
     site: u64,
-) -> Result<Reported, DispatchError> {
+) -> Result<Vec<Stock>, DispatchError> {
     let unexpected = || DispatchError::NotDone("an unexpected answer".to_owned());
     let position = site_key(site).position();
     let site_code = site_code(site);
@@ -172,15 +137,12 @@ pub(crate) async fn reported(
     let Answer::Stock(stock) = answer else {
         return Err(unexpected());
     };
-    let mut reported = Reported {
-        stock: stock
-            .site
-            .into_iter()
-            .flat_map(|site| site.products)
-            .collect(),
-        sales: Vec::new(),
-    };
-    let mut after = Vec::new();
+    let records: Vec<_> = stock
+        .site
+        .into_iter()
+        .flat_map(|site| site.products)
+        .collect();
+    let (mut sales, mut after) = (Vec::new(), Vec::new());
     loop {
         let query = Query::SiteSales {
             site_code,
@@ -197,10 +159,38 @@ pub(crate) async fn reported(
         let Answer::SiteSales(page) = answer else {
             return Err(unexpected());
         };
-        reported.sales.extend(page.rows);
+        sales.extend(page.rows);
         after = page.next;
         if after.is_empty() {
-            return Ok(reported);
+            break;
         }
     }
+    let stock = scheme.products().into_iter().map(|product| {
+        let record = records.iter().find(|(id, _)| *id == product);
+        let record = record.map(|(_, record)| *record).unwrap_or_default();
+        let quantity = |steps: u64| scheme.line(Some(product), steps).1;
+        let listed = sales
+            .iter()
+            .filter(|row| row.sale.product == product)
+            .map(|row| Listed {
+                request: row.request_id,
+                quantity: quantity(row.sale.quantity.into()),
+                voided: row.sale.voided_at_ms.is_some(),
+            });
+        Stock {
+            site,
+            product: product.to_string(),
+            sold: quantity(record.sold),
+            voided: quantity(record.voided),
+            supply: (scheme == Scheme::Mask).then(|| Supply {
+                received: record.received,
+                adjusted: record.adjusted,
+                on_hand: record.on_hand(),
+                ..Supply::default()
+            }),
+            listed_from_ms: LISTED_FROM_MS,
+            listed: listed.collect(),
+        }
+    });
+    Ok(stock.collect())
 }

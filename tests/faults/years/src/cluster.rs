@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 
 use quorate_core::{
     Overlay, Writes, codec, keys,
-    ledger::{self, Answerer, ShardFacts},
+    ledger::{self, Answerer, ShardMeta},
     system, version,
 };
 use quorate_proto::{
@@ -230,7 +230,7 @@ impl Cluster {
         *owner.expect("the shards cover the ring").0
     }
 
-    pub(crate) fn facts(&self, id: ShardId) -> Checked<ShardFacts> {
+    pub(crate) fn facts(&self, id: ShardId) -> Checked<ShardMeta> {
         ledger::facts(&self.shards[&id].rows, id).map_err(failed)
     }
 
@@ -286,7 +286,7 @@ impl Cluster {
     /// All pages of a query, from all shards.
     pub(crate) fn gather<T>(&self, query: impl Fn(PageRequest) -> Query) -> Checked<Vec<T>>
     where
-        Page<T>: TryFrom<Answer, Error = Answer>,
+        Page<T>: TryFrom<Answer, Error: std::fmt::Debug>,
     {
         let mut rows = Vec::new();
         for id in self.shards.keys() {

@@ -109,6 +109,18 @@ impl Program {
 }
 
 impl Model {
+    /// The holders of all programs.
+    pub(crate) fn holders_mut(&mut self) -> impl Iterator<Item = &mut Holder> {
+        let programs = self.programs.iter_mut();
+        programs.flat_map(|program| &mut program.holders)
+    }
+
+    /// The products of all programs, oldest program first. Programs share products, so a name may occur twice.
+    pub(crate) fn products(&self) -> impl Iterator<Item = &Product> {
+        let programs = self.programs.iter();
+        programs.flat_map(|program| &program.scheme().products)
+    }
+
     /// Notes what a sale has taken from its site, as it is now.
     pub(crate) fn hand_over(&mut self, program: usize, sale: &Sale) {
         let lines = sale.counted_lines().map(|line| {

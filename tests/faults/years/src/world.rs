@@ -27,8 +27,15 @@ mod statements;
 use std::{collections::BTreeMap, fmt::Debug};
 
 use jiff::Timestamp;
-use quorate_proto::{command::CommandBody, ids::ClusterVersion, sale::SaleRequest};
-use rand::{RngExt as _, SeedableRng as _, seq::IteratorRandom as _};
+use quorate_proto::{
+    command::CommandBody,
+    ids::{ClusterVersion, ShardId},
+    sale::SaleRequest,
+};
+use rand::{
+    RngExt as _, SeedableRng as _,
+    seq::{IndexedRandom as _, IteratorRandom as _},
+};
 
 use crate::{
     Counts, Options,
@@ -249,6 +256,19 @@ impl World {
         }
     }
 
+    /// Checks a statement for which the model has no excuse.
+    fn ensure(&mut self, check: Check, what: impl Debug, holds: bool) -> Checked {
+        self.expect(check, what, holds, Ok(true))
+    }
+
+    /// Checks that a collection is empty. The model has no excuse.
+    fn expect_empty<T>(&mut self, check: Check, what: impl Debug, found: T) -> Checked
+    where
+        T: Default + PartialEq + Debug,
+    {
+        self.expect(check, what, found, Ok(T::default()))
+    }
+
     /// Counts comparisons that are left out, or from which a part is.
     fn skip(&mut self, check: Check, excuse: Excuse, count: usize) {
         let excuse = if self.is_early() {
@@ -335,6 +355,11 @@ impl World {
         });
         let chosen = open.choose(&mut self.random).or(programs.last());
         *chosen.expect("the last program is never removed")
+    }
+
+    fn any_shard(&mut self) -> ShardId {
+        let ids = self.cluster.ids();
+        *ids.choose(&mut self.random).expect("there is a shard")
     }
 
     /// Holders with low numbers come more often.

@@ -25,6 +25,16 @@ fn pass(seeds: impl IntoIterator<Item = u64>, years: u32) -> Counts {
     counts
 }
 
+/// Each check must fail for one of the first seeds.
+fn assert_found(checks: &[Check], options: Options) {
+    for &check in checks {
+        let only = Some(check);
+        let mut runs = (0..40).map(|seed| run(&Script::new(seed, 1), Options { only, ..options }));
+        let has_failed = runs.any(|run| run.failure.is_some());
+        assert!(has_failed, "{check:?} never fails");
+    }
+}
+
 /// Runs seeds that were chosen for a rare event, without the intents that were added since. Returns the days that have passed.
 #[cfg(not(debug_assertions))]
 fn pass_chosen(seeds: &[u64], years: u32, left_out: &[Intent]) -> u64 {
@@ -115,47 +125,32 @@ fn a_seed_with_a_misdated_void_passes() {
 
 #[test]
 fn the_faults_of_the_fifth_version_are_found() {
-    for check in [
+    let checks = [
         Check::Verdict,
         Check::Flag,
         Check::Report,
         Check::Repeat,
         Check::Stock,
         Check::KeptTooLong,
-    ] {
-        let options = Options {
-            only: Some(check),
-            ..FIFTH
-        };
-        let mut runs = (0..40).map(|seed| run(&Script::new(seed, 1), options));
-        assert!(
-            runs.any(|run| run.failure.is_some()),
-            "{check:?} never fails"
-        );
-    }
+    ];
+    assert_found(&checks, FIFTH);
 }
 
 #[test]
 fn the_faults_of_the_sixth_version_are_found() {
-    for check in [
+    let checks = [
         Check::Column,
         Check::Payment,
         Check::Mark,
         Check::Unsettled,
         Check::Feed,
         Check::Verdict,
-    ] {
-        let options = Options {
-            only: Some(check),
-            sixth: true,
-            ..Options::default()
-        };
-        let mut runs = (0..40).map(|seed| run(&Script::new(seed, 1), options));
-        assert!(
-            runs.any(|run| run.failure.is_some()),
-            "{check:?} never fails"
-        );
-    }
+    ];
+    let options = Options {
+        sixth: true,
+        ..Options::default()
+    };
+    assert_found(&checks, options);
 }
 
 #[test]

@@ -1,17 +1,19 @@
-//! A child process of the program: started, killed, frozen, and always reaped.
+//! A server of a test cluster, over all its starts: it can be stopped, killed and frozen.
 
 use std::{
-    fs::{self, File, OpenOptions},
-    io::{self, Read as _, Seek as _, SeekFrom},
-    os::unix::process::CommandExt as _,
+    fs::File,
+    io,
     path::{Path, PathBuf},
-    process::{Child, Command, ExitStatus, Stdio},
+    process::{Command, ExitStatus},
     time::Duration,
 };
 
 use anyhow::{Context as _, bail, ensure};
+use quorate_driver::{Child, Log};
 use quorate_link::Env;
-use rustix::process::{Pid, Signal, kill_process};
+use rustix::process::Signal;
+
+use crate::machine::{self, Thread};
 
 /// How often the exit status is polled.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
@@ -30,7 +32,7 @@ pub struct Process {
     environment: Vec<(String, String)>,
     /// The file of its network namespace; `None`: that of the test.
     network: Option<PathBuf>,
-    log: PathBuf,
+    log: Log,
     child: Option<Child>,
 }
 
@@ -42,7 +44,7 @@ impl Process {
             arguments,
             environment: Vec::new(),
             network: None,
-            log,
+            log: Log(log),
             child: None,
         }
     }
@@ -67,11 +69,7 @@ impl Process {
     /// # Errors
     /// It runs already, or cannot be started.
     pub fn start(&mut self, once: &[&str]) -> anyhow::Result<()> {
-        let log = OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(&self.log)?;
-        self.start_with_output(once, log)
+        self.start_with_output(once, self.log.append()?)
     }
 
     /// The same, with another destination for its output than its log.
@@ -82,20 +80,14 @@ impl Process {
         if self.is_running() {
             bail!("{} runs already", self.name);
         }
-        let child = self
-            .command()
+        let mut command = self.command();
+        command
             .args(&self.arguments)
             .args(["--parent", &std::process::id().to_string()])
-            .args(once)
-            .envs(self.environment.iter().map(|(name, value)| (name, value)))
-            .stdin(Stdio::null())
-            .stdout(log.try_clone()?)
-            .stderr(log)
-            // Ctrl-C ends the test, which then ends its processes.
-            .process_group(0)
-            .spawn()
-            .with_context(|| format!("start {}", self.name))?;
-        self.child = Some(child);
+            .args(once);
+        command.envs(self.environment.iter().cloned());
+        let child = Child::start(command.stdout(log.try_clone()?).stderr(log));
+        self.child = Some(child.with_context(|| format!("start {}", self.name))?);
         Ok(())
     }
 
@@ -113,10 +105,7 @@ impl Process {
     /// Sends SIGKILL and waits. Returns the exit status, which is another than that signal's if the process had ended by
     /// itself before; `None` if it did not run.
     pub fn kill(&mut self) -> Option<ExitStatus> {
-        let mut child = self.child.take()?;
-        // Fails if it has ended by itself; it is reaped all the same.
-        let _ended_before = child.kill();
-        child.wait().ok()
+        self.child.take()?.kill().ok()
     }
 
     /// Sends SIGTERM.
@@ -174,8 +163,9 @@ impl Process {
     /// # Errors
     /// It does not run.
     pub fn is_frozen(&self) -> anyhow::Result<bool> {
-        let pid = self.pid();
-        all_stopped(pid.with_context(|| format!("{} does not run", self.name))?)
+        Ok(machine::threads(self.running()?.pid())?
+            .iter()
+            .all(Thread::is_stopped))
     }
 
     /// Sends SIGCONT.
@@ -187,17 +177,19 @@ impl Process {
     }
 
     fn signal(&self, signal: Signal) -> anyhow::Result<()> {
-        let pid = self
-            .pid()
-            .with_context(|| format!("{} does not run", self.name))?;
-        let pid = Pid::from_raw(i32::try_from(pid)?).context("a process id is positive")?;
-        Ok(kill_process(pid, signal)?)
+        Ok(self.running()?.signal(signal)?)
+    }
+
+    fn running(&self) -> anyhow::Result<&Child> {
+        self.child
+            .as_ref()
+            .with_context(|| format!("{} does not run", self.name))
     }
 
     /// The process id, if it runs.
     #[must_use]
     pub fn pid(&self) -> Option<u32> {
-        self.child.as_ref().map(Child::id)
+        self.child.as_ref().map(Child::pid)
     }
 
     /// Whether it runs. Reaps it if it has ended by itself.
@@ -213,7 +205,7 @@ impl Process {
         let Some(child) = &mut self.child else {
             return Ok(None);
         };
-        let status = child.try_wait()?;
+        let status = child.try_end()?;
         if status.is_some() {
             self.child = None;
         }
@@ -249,22 +241,19 @@ impl Process {
     /// The length of its output, over all its starts, bytes.
     #[must_use]
     pub fn log_length(&self) -> u64 {
-        fs::metadata(&self.log).map_or(0, |about| about.len())
+        self.log.length()
     }
 
     /// Its output after the first `length` bytes.
     #[must_use]
     pub fn log_since(&self, length: u64) -> String {
-        let mut bytes = Vec::new();
-        let read = File::open(&self.log).and_then(|mut log| {
-            log.seek(SeekFrom::Start(length))?;
-            log.read_to_end(&mut bytes)
-        });
-        // It was never started.
-        read.map_or_else(
-            |_| String::new(),
-            |_| String::from_utf8_lossy(&bytes).into_owned(),
-        )
+        self.log.since(length)
+    }
+
+    /// The last lines of its output.
+    #[must_use]
+    pub fn log_tail(&self) -> Vec<String> {
+        self.log.tail()
     }
 
     /// Empties the log.
@@ -272,77 +261,6 @@ impl Process {
     /// # Errors
     /// The log cannot be emptied.
     pub fn clear_log(&self) -> io::Result<()> {
-        File::create(&self.log).map(|_| ())
-    }
-}
-
-impl Drop for Process {
-    fn drop(&mut self) {
-        let _status = self.kill();
-    }
-}
-
-/// Whether every thread of a process is stopped.
-fn all_stopped(pid: u32) -> anyhow::Result<bool> {
-    for thread in fs::read_dir(format!("/proc/{pid}/task"))? {
-        let Ok(stat) = fs::read_to_string(thread?.path().join("stat")) else {
-            // The thread has ended meanwhile.
-            continue;
-        };
-        // The state follows the name, which is in parentheses and may contain any character.
-        let state = stat
-            .rsplit_once(") ")
-            .and_then(|(_, rest)| rest.chars().next());
-        if !matches!(state, Some('T' | 't' | 'Z' | 'X')) {
-            return Ok(false);
-        }
-    }
-    Ok(true)
-}
-
-#[cfg(test)]
-mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
-
-    use std::os::unix::process::ExitStatusExt as _;
-
-    use rustix::process::{WaitId, WaitIdOptions, waitid};
-
-    use super::*;
-
-    fn shell(directory: &Path, script: &str) -> Process {
-        // The shell takes the arguments after the script as its parameters.
-        let arguments = vec!["-c".to_owned(), script.to_owned()];
-        let log = directory.join("log");
-        Process::new("shell", Path::new("sh"), arguments, log)
-    }
-
-    #[test]
-    fn kill_returns_how_the_process_ended() {
-        let directory = tempfile::tempdir().unwrap();
-        let mut waits = shell(directory.path(), "sleep 600");
-        assert!(waits.kill().is_none(), "it was not started yet");
-        waits.start(&[]).unwrap();
-        assert_eq!(waits.kill().unwrap().signal(), Some(9));
-        assert!(waits.kill().is_none());
-
-        let mut ends = shell(directory.path(), "exit 7");
-        ends.start(&[]).unwrap();
-        let pid = Pid::from_raw(i32::try_from(ends.pid().unwrap()).unwrap());
-        // Waits until it has ended, and does not reap it.
-        let options = WaitIdOptions::EXITED | WaitIdOptions::NOWAIT;
-        waitid(WaitId::Pid(pid.unwrap()), options).unwrap();
-        assert_eq!(ends.kill().unwrap().code(), Some(7));
-    }
-
-    #[test]
-    fn a_log_is_read_from_an_offset() {
-        let directory = tempfile::tempdir().unwrap();
-        let mut prints = shell(directory.path(), "echo one; echo two");
-        assert_eq!((prints.log_length(), prints.log()), (0, String::new()));
-        prints.start(&[]).unwrap();
-        prints.child.take().unwrap().wait().unwrap();
-        assert_eq!(prints.log_length(), 8);
-        assert_eq!(prints.log_since(4), "two\n");
+        File::create(&self.log.0).map(|_| ())
     }
 }

@@ -1,21 +1,29 @@
 //! Clients that send one request after the other over a kept connection.
 
-use std::{net::SocketAddr, ops::Range, sync::Arc, time::Duration};
+use std::{
+    cell::{Cell, RefCell},
+    net::SocketAddr,
+    ops::Range,
+    time::Duration,
+};
 
+use futures_util::future::join_all;
 use quorate_link::Env;
+use quorate_meter::calls::{Calls, Pace};
 use quorate_proto::site::Coordinates;
+use serde::Serialize;
 use tokio::{
     io::{AsyncReadExt as _, AsyncWriteExt as _},
     net::TcpStream,
-    sync::mpsc,
 };
 
-/// The result of one round.
+const ROUND_TIME: Duration = Duration::from_secs(10);
+
+#[derive(Serialize)]
 pub(crate) struct Round {
-    pub(crate) answers_per_second: f64,
-    pub(crate) p50_us: u64,
-    pub(crate) p99_us: u64,
-    pub(crate) bytes_per_answer: usize,
+    #[serde(flatten)]
+    pub(crate) calls: Calls,
+    bytes_per_answer: u64,
 }
 
 struct Connection {
@@ -96,43 +104,24 @@ pub(crate) async fn run(
     places: &[Coordinates],
     path: fn(Coordinates) -> String,
     connections: usize,
-    time: Duration,
     env: &Env,
-) -> Round {
-    let end = env.monotonic() + time;
-    let places: Arc<[Coordinates]> = places.into();
-    // Time and size of each answer.
-    let (sender, mut results) = mpsc::unbounded_channel();
-    for _ in 0..connections {
-        let (env, places, sender) = (env.clone(), places.clone(), sender.clone());
-        drop(env.clone().spawn("client", async move {
-            let mut connection = Connection::open(address).await;
-            let mut answers = Vec::new();
-            while env.monotonic() < end {
-                let at = places[(env.random_u64() % places.len() as u64) as usize];
-                let path = path(at);
-                let sent = env.monotonic();
-                let body = connection.get(&path).await;
-                answers.push((env.monotonic() - sent, body.len()));
-            }
-            let _ = sender.send(answers);
-        }));
-    }
-    drop(sender);
-    let mut answers = Vec::new();
-    while let Some(more) = results.recv().await {
-        answers.extend(more);
-    }
-    answers.sort_unstable();
-    let percentile_us = |share: f64| {
-        let (time, _) = answers[((answers.len() - 1) as f64 * share) as usize];
-        u64::try_from(time.as_micros()).unwrap_or(u64::MAX)
+) -> anyhow::Result<Round> {
+    let idle = RefCell::new(join_all((0..connections).map(|_| Connection::open(address))).await);
+    let bytes = Cell::new(0);
+    let request = async |_| {
+        let mut connection = idle.borrow_mut().pop().expect("each call has a connection");
+        let body = connection
+            .get(&path(places[env.random_u64() as usize % places.len()]))
+            .await;
+        bytes.update(|bytes| bytes + body.len() as u64);
+        idle.borrow_mut().push(connection);
+        Ok(true)
     };
-    let bytes: usize = answers.iter().map(|(_, bytes)| bytes).sum();
-    Round {
-        answers_per_second: answers.len() as f64 / time.as_secs_f64(),
-        p50_us: percentile_us(0.50),
-        p99_us: percentile_us(0.99),
-        bytes_per_answer: bytes / answers.len(),
-    }
+    let (calls, ()) = Pace::closed(connections)
+        .during(env.sleep(ROUND_TIME), request)
+        .await?;
+    Ok(Round {
+        calls,
+        bytes_per_answer: bytes.get() / calls.count,
+    })
 }

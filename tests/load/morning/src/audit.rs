@@ -4,7 +4,8 @@ use std::{collections::BTreeSet, fmt, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use quorate_client::Terminal;
-use quorate_harness::{chart::thousands, cluster::check_verification, shelves};
+use quorate_harness::{cluster::check_verification, shelves};
+use quorate_meter::figure::thousands;
 use quorate_proto::{
     admin::{VerifyResponse, run_verification_response::Event},
     ids::ProductId,

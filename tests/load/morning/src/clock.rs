@@ -1,8 +1,36 @@
-//! The time since the start of a run, on which all its processes agree.
+//! The time since the start of a run, on which all its processes agree, and spans of time.
 
 use std::time::Duration;
 
 use quorate_link::Env;
+
+/// A span of time, without its end.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Window {
+    pub(crate) from: Duration,
+    pub(crate) to: Duration,
+}
+
+impl Window {
+    pub(crate) fn has(self, at: Duration) -> bool {
+        (self.from..self.to).contains(&at)
+    }
+
+    pub(crate) fn seconds(self) -> f64 {
+        (self.to - self.from).as_secs_f64()
+    }
+
+    /// Consecutive parts of this length. A shorter rest is left out.
+    pub(crate) fn parts(self, length: Duration) -> impl Iterator<Item = Self> {
+        let starts = (0..).map(move |number| self.from + length * number);
+        starts
+            .map(move |from| Self {
+                from,
+                to: from + length,
+            })
+            .take_while(move |part| part.to <= self.to)
+    }
+}
 
 #[derive(Clone)]
 pub(crate) struct Clock {

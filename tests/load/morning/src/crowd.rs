@@ -4,6 +4,7 @@ use std::{fs, mem, path::Path, process::Stdio, time::Duration};
 
 use anyhow::{Context as _, ensure};
 use futures_util::future::try_join_all;
+use quorate_meter::machine;
 use serde::Serialize;
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader, Lines},
@@ -13,7 +14,6 @@ use tokio::{
 use crate::{
     clock::Clock,
     messages::{Command, Counts, Listeners, Notes, Part, SlipMode, Visit},
-    network,
     schedule::Customer,
     size::Size,
     stage::Stage,
@@ -131,7 +131,7 @@ impl Crowd {
 
     /// Connections that servers have accepted since some earlier instant.
     pub(crate) fn connections(&self) -> anyhow::Result<u64> {
-        Ok(network::accepted()?.saturating_sub(self.counts.relayed_connections))
+        Ok(machine::accepted_connections()?.saturating_sub(self.counts.relayed_connections))
     }
 
     pub(crate) fn pids(&self) -> impl Iterator<Item = u32> {

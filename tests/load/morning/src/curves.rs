@@ -12,9 +12,12 @@ mod recovery;
 mod results;
 mod step;
 
-use quorate_storm::speed::SpeedMeter;
+use quorate_meter::report;
 
-use crate::limit::{Cgroups, Confinement, confined_processor};
+use crate::{
+    limit::{Cgroups, Confinement, confined_processor},
+    speed::SpeedMeter,
+};
 use load::{Demand, Load, Subject};
 pub(crate) use options::Options;
 use recovery::Fault;
@@ -30,7 +33,12 @@ enum Trial {
 
 /// Returns whether all bars of the chosen limits are met.
 pub(crate) async fn run(options: &Options) -> anyhow::Result<bool> {
-    let (cgroups, mut results) = (Cgroups::enter()?, Results::load(&options.report_dir)?);
+    let (cgroups, mut results) = (
+        Cgroups::enter()?,
+        Results {
+            curves: report::read(&options.report_dir, page::NAME)?,
+        },
+    );
     if options.search {
         results
             .curves
@@ -57,16 +65,9 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<bool> {
     results
         .curves
         .retain(|limit, _| options.limits.contains(limit));
-    println!(
-        "\n{}\nwritten to {}",
-        page::targets(&results),
-        options.report_dir.display()
-    );
-    Ok(results
-        .curves
-        .values()
-        .flat_map(bars::of)
-        .all(|it| it.is_met))
+    let targets = bars::of(&results.curves);
+    println!("\n{targets}\nwritten to {}", options.report_dir.display());
+    Ok(targets.unmet().is_empty())
 }
 
 /// Makes all runs of one binary under one limit, and saves the results after each trial.
@@ -92,14 +93,13 @@ async fn measure(subject: Subject<'_>, results: &mut Results) -> anyhow::Result<
         let measured = trial.measure(&mut load, capacity, &mut series).await;
         let figures = measured.inspect_err(|_| load.stage.print_logs())?;
         println!("{binary} {limit}, {figures}");
-        if let Some(disk) = &load.stage.slow_disk {
-            disk.check_effect()?;
-        }
+        load.stage.check_slow_disk()?;
         if trials.peek().is_none() && !options.no_audit {
             println!("{}", series.audit.insert(load.audit().await?));
         }
         series.first_fault = series.first_fault.or(load.crowd.faults.drain(..).next());
-        results.save(limit, binary, &series)?;
+        results.merge(limit, binary, &series)?;
+        page::write(&results.curves, &options.report_dir)?;
     }
     Ok(())
 }

@@ -2,10 +2,10 @@
 
 use std::{fmt, time::Duration};
 
-use quorate_storm::seen::Window;
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    clock::Window,
     messages::{Counts, End, Visit},
     mix::{self, Software},
     outage::Outage,

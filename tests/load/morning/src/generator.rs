@@ -17,7 +17,7 @@ use std::{collections::HashMap, io, os::fd::AsFd as _, sync::Arc};
 
 use anyhow::{Context as _, ensure};
 use parking_lot::Mutex;
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+use quorate_meter::machine;
 use tokio::{
     io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader},
     net::unix::pipe,
@@ -114,13 +114,12 @@ impl Generator {
 }
 
 fn allow_files(terminals: u64) -> anyhow::Result<()> {
-    let Rlimit { maximum, .. } = getrlimit(Resource::Nofile);
+    let maximum = machine::allow_all_files()?;
     // A slow line takes three sockets, and a web client may take a second one for its slips.
     let sockets = terminals * 3 / 2;
     ensure!(
         maximum.is_none_or(|files| files >= sockets + OTHER_FILES),
         "a process may not open {sockets} connections: lower --terminals-per-generator"
     );
-    let current = maximum;
-    Ok(setrlimit(Resource::Nofile, Rlimit { current, maximum })?)
+    Ok(())
 }

@@ -1,6 +1,4 @@
-//! What limits a cluster: fixed shares of processor time ([`cgroups`]), and a [`slow_disk`].
-
-mod slow_disk;
+//! What limits a cluster: fixed shares of processor time ([`cgroups`]), and slow disks.
 
 use std::{fmt, ops::Range, time::Duration};
 
@@ -13,7 +11,6 @@ use crate::{
     usage::{Cores, Kind},
 };
 pub(crate) use cgroups::{Cgroups, confined_processor};
-pub(crate) use slow_disk::SlowDisk;
 
 /// Shares that fit on one processor, and leave little of it.
 const FULL_PROCESSOR: Range<f64> = 0.9..1.0;
@@ -171,12 +168,7 @@ fn cores(text: &str) -> Result<f64, &'static str> {
 
 impl fmt::Display for Limit {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Nodes => "nodes",
-            Self::Disks => "disks",
-            Self::Gateways => "gateways",
-            Self::Together => "together",
-        })
+        f.write_str(&crate::name_of(self))
     }
 }
 

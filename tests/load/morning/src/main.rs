@@ -5,8 +5,8 @@
 //! * [`schedule`]: when each customer comes. The [`crowd`] sends them as [`messages`] to [`generator`]s, which run the terminals.
 //! * [`morning`]: the command. It [`play`]s with readers of the [`public`] API and a killed node, and puts [`figures`] in a [`report`].
 //!   An [`outage`] can follow.
-//! * [`curves`]: the command that draws sales against load.
-//! * [`service`], [`usage`] and [`network`]: what both measure. [`audit`]: compares the cluster with the terminals' [`books`].
+//! * [`curves`]: the command that draws sales against load. [`storm`]: the command for overloads by single sites and apps.
+//! * [`service`], [`usage`], [`speed`] and [`network`]: what they measure. [`audit`]: compares the cluster with the terminals' [`books`].
 
 #![forbid(unsafe_code)]
 
@@ -17,7 +17,6 @@ mod country;
 mod crowd;
 mod curves;
 mod figures;
-mod files;
 mod generator;
 mod limit;
 mod messages;
@@ -33,17 +32,16 @@ mod report;
 mod schedule;
 mod service;
 mod size;
+mod speed;
 mod stage;
+mod storm;
 mod usage;
 
 use std::process::ExitCode;
 
-use anyhow::bail;
-use clap::{Parser, Subcommand};
-use tokio::{
-    runtime::Builder,
-    signal::unix::{SignalKind, signal},
-};
+use clap::{Parser, Subcommand, ValueEnum};
+use quorate_meter::until_signal;
+use tokio::runtime::Builder;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -68,6 +66,10 @@ enum Command {
     ///
     /// The results merge with those in the report. Other shares, terminals or times, or another capacity, replace all results of a limit.
     Curves(Box<curves::Options>),
+    /// Let single sites and apps send more than can be served. The cluster runs on one core, and the customers on the others
+    ///
+    /// Ends with 0 even if a target is missed.
+    Storm(Box<storm::Options>),
     /// Run terminals for the parent process
     #[command(hide = true)]
     Generate,
@@ -102,6 +104,7 @@ fn run(arguments: &Arguments) -> anyhow::Result<bool> {
             }
             runtime.block_on(until_signal(curves::run(options)))
         }
+        Some(Command::Storm(options)) => storm::run(options).map(|()| true),
         Some(Command::Generate) => runtime.block_on(generator::run()).map(|()| true),
     };
     // A thread may still wait for input.
@@ -109,16 +112,10 @@ fn run(arguments: &Arguments) -> anyhow::Result<bool> {
     ended
 }
 
-/// A signal drops the work, which ends its processes and removes its files and control groups.
-async fn until_signal(work: impl Future<Output = anyhow::Result<bool>>) -> anyhow::Result<bool> {
-    let (mut interrupt, mut terminate) = (
-        signal(SignalKind::interrupt())?,
-        signal(SignalKind::terminate())?,
-    );
-    tokio::select! {
-        biased;
-        _ = interrupt.recv() => bail!("interrupted"),
-        _ = terminate.recv() => bail!("terminated"),
-        ended = Box::pin(work) => ended,
-    }
+/// The name that a choice has on the command line.
+fn name_of(choice: &impl ValueEnum) -> String {
+    choice
+        .to_possible_value()
+        .map(|value| value.get_name().to_owned())
+        .unwrap_or_default()
 }

@@ -10,7 +10,7 @@ use crate::{
     limit::{Cgroups, Confinement, Limit, ShareOptions},
     play,
     ration::Ration,
-    report::{Report, Run},
+    report::{self, Run},
     size::SizeOptions,
     stage::{self, Stage},
 };
@@ -67,25 +67,30 @@ pub(crate) async fn run(options: &Options) -> anyhow::Result<bool> {
     let confinement = shares
         .zip(cgroups.as_ref())
         .map(|(shares, cgroups)| Confinement { shares, cgroups });
-    let mut report = Report::load(&options.report_dir)?;
+    // An earlier report that cannot be read would end the run only after its preparation.
+    report::read(&options.report_dir)?;
+    let mut is_met = true;
     for &ration in &options.ration {
         println!("== {ration}: {size}");
         let (directory, limits) = (options.data_dir.clone(), options.limit.as_slice());
         let mut stage = Stage::prepare(&program, directory, ration, size, limits).await?;
-        let played = play_and_audit(&mut stage, options, confinement, &mut report).await;
-        played.inspect_err(|_| stage.print_logs())?;
+        let played = play_and_audit(&mut stage, options, confinement).await;
+        is_met &= played.inspect_err(|_| stage.print_logs())?;
     }
-    println!("\n{}", report.to_markdown());
+    println!(
+        "\n{}",
+        report::to_markdown(&report::read(&options.report_dir)?)
+    );
     println!("written to {}", options.report_dir.display());
-    Ok(options.ration.iter().all(|it| report.is_met(*it, &size)))
+    Ok(is_met)
 }
 
+/// Returns whether all bars are met.
 async fn play_and_audit(
     stage: &mut Stage,
     options: &Options,
     confinement: Option<Confinement<'_>>,
-    report: &mut Report,
-) -> anyhow::Result<()> {
+) -> anyhow::Result<bool> {
     let (ration, size) = (stage.ration, stage.country.size);
     let customers = stage.invite().await?;
     if options.pause {
@@ -104,15 +109,16 @@ async fn play_and_audit(
         audit: None,
     };
     // Each step takes minutes, so its results are saved before the next one can fail.
-    report.save(ration, &run)?;
+    run.save(ration, &options.report_dir)?;
     if let Some(program) = options.control.as_ref().filter(|_| ration == Ration::Masks) {
         println!("== {ration} without admission");
         stage.remove_admission(program).await?;
         let customers = stage.invite().await?;
         run.control = Some(play::play(stage, &customers, confinement).await?);
-        report.save(ration, &run)?;
+        run.save(ration, &options.report_dir)?;
     }
     println!("== {ration}: the audit, which is not timed");
     run.audit = Some(audit::audit(stage).await?);
-    report.save(ration, &run)
+    run.save(ration, &options.report_dir)?;
+    Ok(run.is_met())
 }

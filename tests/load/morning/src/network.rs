@@ -1,6 +1,6 @@
-//! Counts connections. The kernel counts those of a whole network namespace, so runs with shares have one of their own.
+//! The kernel counts the connections of a whole network namespace, so runs with shares have a namespace of their own.
 
-use std::{env, fs, os::unix::process::CommandExt as _, process::Command};
+use std::{env, os::unix::process::CommandExt as _, process::Command};
 
 use anyhow::Context as _;
 
@@ -17,19 +17,4 @@ pub(crate) fn isolate(flag: &str) -> anyhow::Result<()> {
         .arg(flag)
         .exec();
     Err(error).with_context(|| format!("`unshare` cannot be started; {flag} does without it"))
-}
-
-/// TCP connections that were accepted in this namespace so far.
-pub(crate) fn accepted() -> anyhow::Result<u64> {
-    let text = fs::read_to_string("/proc/self/net/snmp")?;
-    let mut rows = text
-        .lines()
-        .filter(|it| it.starts_with("Tcp:"))
-        .map(str::split_whitespace);
-    let (names, values) = rows.next().zip(rows.next()).context("no counters of TCP")?;
-    let (_, value) = names
-        .zip(values)
-        .find(|(name, _)| *name == "PassiveOpens")
-        .context("no count of connections")?;
-    Ok(value.parse()?)
 }

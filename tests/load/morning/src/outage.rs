@@ -4,11 +4,11 @@
 
 use std::{fmt, time::Duration};
 
-use quorate_harness::chart::thousands;
-use quorate_storm::seen::Window;
+use quorate_meter::figure::thousands;
 use serde::{Deserialize, Serialize};
 
 use crate::{
+    clock::Window,
     crowd::Crowd,
     limit::Confinement,
     messages::Visit,
@@ -48,7 +48,7 @@ impl Size {
     }
 
     /// The time that terminals have to connect again.
-    pub(crate) fn time_to_return(&self) -> Duration {
+    fn time_to_return(&self) -> Duration {
         self.outage / RETURN_PART
     }
 
@@ -116,7 +116,7 @@ impl Outage {
     }
 
     /// The most slips that have waited.
-    pub(crate) fn slips(&self) -> u64 {
+    fn slips(&self) -> u64 {
         self.waiting.iter().copied().max().unwrap_or(0)
     }
 
@@ -128,7 +128,7 @@ impl Outage {
     }
 
     /// The times until half of the slips, 90 %, 99 % and all were in.
-    pub(crate) fn times(&self) -> String {
+    fn times(&self) -> String {
         let seconds = |percent| match self.time_until(percent) {
             Some(time) => time.as_secs().to_string(),
             None => "never".to_owned(),
@@ -141,7 +141,7 @@ impl fmt::Display for Outage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "after the outage: {} slips; half, 90 %, 99 % and all were in after {} s; checked: {:.2} % at first, then {:.2} %",
+            "after the outage: {} slips; half, 90 %, 99 % and all were in after {} s; checked: {:.2} % in the time to connect again, then {:.2} %",
             thousands(self.slips()),
             self.times(),
             self.returning.percent(),

@@ -14,7 +14,7 @@ use jiff::{Timestamp, ToSpan as _};
 use quorate_client::key_file;
 use quorate_core::{
     Overlay, codec, keys,
-    ledger::{self, CitizenRecord, RestoredBackup, ShardFacts},
+    ledger::{self, CitizenRecord, RestoredBackup, ShardMeta},
     version,
 };
 use quorate_harness::cluster::Cluster;
@@ -395,7 +395,7 @@ impl<'a> Past<'a> {
 
     fn add_totals(&self, rows: &mut Rows, sums: &Sums) -> anyhow::Result<()> {
         for ((shard, _), totals) in self.shards.iter().zip(&sums.totals) {
-            let mut facts: ShardFacts = ledger::facts(rows, *shard)?;
+            let mut facts: ShardMeta = ledger::facts(rows, *shard)?;
             facts.totals.add(totals);
             // The sites have these sales already, so the outbox has no rows for them.
             facts.restored = Some(RestoredBackup {

@@ -3,7 +3,7 @@
 use std::{env, time::Duration};
 
 use futures_util::future::try_join;
-use quorate_harness::chart::thousands;
+use quorate_meter::figure::thousands;
 
 use crate::{
     crowd::Crowd,
@@ -62,10 +62,7 @@ pub(crate) async fn play(
         Some(outage::direct(stage, &mut crowd, after_morning, confinement).await?)
     };
     confinement.map_or(Ok(()), |it| it.lift(stage))?;
-    stage
-        .slow_disk
-        .iter()
-        .try_for_each(|it| it.check_effect())?;
+    stage.check_slow_disk()?;
     step(&env, "handing in the remaining slips", crowd.clear_slips()).await?;
     let (visits, later): (Vec<_>, Vec<_>) =
         (crowd.take_visits().into_iter()).partition(|it| it.due < country.size.end());

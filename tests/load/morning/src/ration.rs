@@ -79,9 +79,6 @@ pub(crate) fn pumped(granted: u32, choice: u32) -> u32 {
 
 impl fmt::Display for Ration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Masks => "masks",
-            Self::Fuel => "fuel",
-        })
+        f.write_str(&crate::name_of(self))
     }
 }

@@ -1,10 +1,13 @@
 //! The bars, the page of results and its plot.
 
-use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _, path::Path, time::Duration};
+use std::{cmp::Reverse, collections::BTreeMap, fmt::Write as _, iter, path::Path};
 
-use quorate_harness::{
-    chart::{self, Line, Panel, Scale, thousands},
+use quorate_meter::{
+    chart::Panel,
+    figure::{grid, table, thousands},
+    figures,
     machine::Machine,
+    report,
     targets::Targets,
 };
 use serde::{Deserialize, Serialize};
@@ -12,30 +15,25 @@ use serde::{Deserialize, Serialize};
 use crate::{
     audit::Audit,
     figures::{Figures, Point},
-    files::ReportFiles,
     limit::Shares,
-    outage::{self, Outage},
+    outage::BACKLOG_FACTOR_MAX,
     ration::Ration,
     service::{GENERATOR_DELAY_MAX, Service},
     size::Size,
-    usage::{self, Cores, Usage},
+    usage::{self, Usage},
 };
 
 const ALL_SERVED_PERCENT_MIN: f64 = 99.0;
 const PHARMACIES_SERVED_PERCENT_MIN: f64 = 99.9;
 /// A check and a sale take 1.4 s on a slow line.
-const PHARMACIES_P99_MAX: Duration = Duration::from_secs(2);
-const FIRST_SALE_TIME_MAX: Duration = Duration::from_secs(60);
+const PHARMACIES_P99_SECONDS_MAX: f64 = 2.0;
+const FIRST_SALE_SECONDS_MAX: f64 = 60.0;
 
 /// Of the page, the plot and the raw data.
 const NAME: &str = "morning";
 
-/// The last run of each ration and scale.
-pub(crate) struct Report {
-    files: ReportFiles,
-    /// By [`name`].
-    runs: BTreeMap<String, Run>,
-}
+/// The last run of each ration and scale, by a name that has both.
+type Runs = BTreeMap<String, Run>;
 
 /// What happened at one cluster.
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -53,9 +51,6 @@ pub(crate) struct Run {
     /// Of both mornings. `None`: the run has not come so far.
     pub(crate) audit: Option<Audit>,
 }
-
-/// What is demanded, what was measured, and whether that is enough.
-type Bar = (String, String, bool);
 
 /// The heading of a row, and its cell for one morning.
 type Row = (&'static str, fn(&Figures) -> String);
@@ -107,319 +102,286 @@ const ROWS: [Row; 19] = [
     }),
 ];
 
-impl Report {
-    /// With the runs that are in this directory already.
-    pub(crate) fn load(directory: &Path) -> anyhow::Result<Self> {
-        let files = ReportFiles::new(directory, NAME)?;
-        Ok(Self {
-            runs: files.read()?,
-            files,
-        })
-    }
-
-    /// Replaces the run of this ration and scale, and writes all files.
-    pub(crate) fn save(&mut self, ration: Ration, run: &Run) -> anyhow::Result<()> {
-        // Another process may have played the other ration meanwhile.
-        self.runs = self.files.read()?;
-        self.runs.insert(name(ration, &run.size), run.clone());
-        self.files
-            .write(&self.runs, &self.to_markdown(), &self.to_svg())
-    }
-
-    /// The control has no bars but those of the audit.
-    pub(crate) fn is_met(&self, ration: Ration, size: &Size) -> bool {
-        let run = self.runs.get(&name(ration, size));
-        run.is_some_and(|run| run.bars().iter().all(|(.., is_met)| *is_met))
-    }
-
-    /// The largest first, and among equals one with a control.
-    fn runs(&self) -> Vec<(&String, &Run)> {
-        let mut runs = Vec::from_iter(&self.runs);
-        runs.sort_by_key(|(_, run)| Reverse((run.size.terminals(), run.control.is_some())));
-        runs
-    }
-
-    pub(crate) fn to_markdown(&self) -> String {
-        let (mut text, mut targets) = ("# The morning\n\n".to_owned(), Targets::default());
-        for (name, run) in self.runs() {
-            let shares = run.shares.map_or(String::new(), |it| format!("; {it}"));
-            let (size, past) = (run.size, thousands(run.past_sales));
-            let _ = writeln!(
-                text,
-                "- **{name}**: {size}{shares}. Weeks in which each holder has bought: {}. The ledger keeps {past} of those sales, and a \
-                 node's tables have {} bytes for each holder. All on {}.",
-                size.weeks,
-                run.state_bytes / u64::from(size.holders),
-                run.machine
-            );
-            for (what, measured, is_met) in run.bars() {
-                targets.add(&format!("{name}: {what}"), &measured, is_met);
-            }
-        }
-        let _ = write!(
-            text,
-            "\n![Customers served, and the pharmacies' p99]({NAME}.svg)\n\n{targets}"
-        );
-        for (name, run) in self.runs() {
-            let Some(control) = &run.control else {
-                continue;
-            };
-            let missed = bars(control).into_iter().filter(|(.., is_met)| !is_met);
-            let missed =
-                Vec::from_iter(missed.map(|(what, measured, _)| format!("{what} ({measured})")));
-            let _ = if !control.is_valid() {
-                writeln!(
-                    text,
-                    "\nThe control of {name} is invalid: its generators were late."
-                )
-            } else if missed.is_empty() {
-                writeln!(
-                    text,
-                    "\nThe control of {name} meets these targets too, so at this size and load they say nothing about admission."
-                )
-            } else {
-                writeln!(
-                    text,
-                    "\nThe control of {name}, without admission, misses: {}.",
-                    missed.join("; ")
-                )
-            };
-        }
-        let runs = self.runs().into_iter();
-        let mornings = Vec::from_iter(runs.flat_map(|(name, run)| run.mornings(name)));
-        let names = Vec::from_iter(mornings.iter().map(|(name, _)| name.as_str())).join(" | ");
-        let _ = writeln!(
-            text,
-            "\n## Service\n\nTimes are the median, the p99 and the longest.\n\n| | {names} |\n|---|{}",
-            "---:|".repeat(mornings.len())
-        );
-        for (heading, cell) in ROWS {
-            let cells = Vec::from_iter(mornings.iter().map(|(_, it)| cell(it)));
-            let _ = writeln!(text, "| {heading} | {} |", cells.join(" | "));
-        }
-        for (name, run) in self.runs() {
-            if let Some(outage) = &run.morning.outage {
-                text += &outage_section(name, &run.size, outage);
-            }
-        }
-        text += "\n## What limits the size\n\nFrom the first terminal of a post office on. The peak is the ten seconds with the least \
-                 idle time. Memory is the most that the processes of a kind had together.\n";
-        for (name, run) in self.runs() {
-            for (name, figures) in run.mornings(name) {
-                let Some(usage) = &figures.usage else {
-                    continue;
-                };
-                let share_used =
-                    (run.shares).map(|it| it.part_used(&usage.peak, run.size.gateways));
-                let (limit, table) = (usage.limit(share_used), usage_table(usage));
-                let _ = write!(text, "\n### {name}\n\n{limit}\n\n{table}");
-            }
-        }
-        text + "\nWritten by `make morning`; `docs/internals/benchmarks.md` describes the method.\n"
-    }
-
-    /// Of the smallest run with a control, or else of the largest run. Far beyond the machine's capacity, the generators
-    /// starve as well, and a plot shows little of the cluster.
-    fn to_svg(&self) -> String {
-        let runs = self.runs();
-        let controlled = runs.iter().rfind(|(_, run)| run.control.is_some());
-        let plotted = controlled.or(runs.first()).copied();
-        let lines = |who: &str, value: fn(&Point) -> f64| {
-            let mornings = plotted.into_iter().flat_map(|(_, run)| run.mornings(who));
-            let line = |(name, figures): (String, &Figures)| Line {
-                name,
-                points: Vec::from_iter(figures.points.iter().map(|it| (it.second, value(it)))),
-            };
-            Vec::from_iter(mornings.map(line))
-        };
-        let size = plotted.map(|(_, run)| run.size);
-        let marks = size.iter().flat_map(|size| {
-            [
-                (size.nine_o_clock(), "post offices connect"),
-                (size.kill(), "a node is killed"),
-            ]
-        });
-        let marks = Vec::from_iter(marks.map(|(at, what)| (at.as_secs_f64(), what.to_owned())));
-        let panel = |title, lines| Panel {
-            title,
-            x_title: "seconds",
-            scale: Scale::Linear,
-            lines,
-            marks: &marks,
-        };
-        let mut served = lines("all", |it| it.served_per_second);
-        served.extend(lines("pharmacies", |it| it.pharmacies_served_per_second));
-        let p99 = lines("pharmacies", |it| it.pharmacies_p99.as_secs_f64() * 1000.0);
-        let name = plotted.map_or("", |(name, _)| name);
-        chart::to_svg(&[
-            panel(&format!("Customers checked a second: {name}"), served),
-            panel("p99 of a customer at a pharmacy, ms", p99),
-        ])
-    }
-}
-
-fn name(ration: Ration, size: &Size) -> String {
-    if size.scale == 1.0 {
-        ration.to_string()
-    } else {
-        format!("{ration} × {}", size.scale)
-    }
+/// The runs that are in this directory already.
+pub(crate) fn read(directory: &Path) -> anyhow::Result<Runs> {
+    report::read(directory, NAME)
 }
 
 impl Run {
+    /// Replaces the run of this ration and scale, and writes all files.
+    pub(crate) fn save(&self, ration: Ration, directory: &Path) -> anyhow::Result<()> {
+        // Another process may have played the other ration meanwhile.
+        let (mut runs, scale) = (read(directory)?, self.size.scale);
+        let name = if scale == 1.0 {
+            ration.to_string()
+        } else {
+            format!("{ration} × {scale}")
+        };
+        runs.insert(name, self.clone());
+        report::write(directory, NAME, &runs, &to_markdown(&runs), &panels(&runs))
+    }
+
+    /// The control has no bars but those of the audit.
+    pub(crate) fn is_met(&self) -> bool {
+        let mut targets = Targets::default();
+        self.add_bars(&mut targets);
+        targets.unmet().is_empty()
+    }
+
     fn mornings(&self, name: &str) -> Vec<(String, &Figures)> {
-        let mut mornings = vec![(name.to_owned(), &self.morning)];
-        let control = self.control.as_ref();
-        mornings.extend(control.map(|it| (format!("{name}, no admission"), it)));
-        mornings
+        let control = self
+            .control
+            .iter()
+            .map(|control| (format!("{name}, no admission"), control));
+        iter::once((name.to_owned(), &self.morning))
+            .chain(control)
+            .collect()
     }
 
-    fn bars(&self) -> Vec<Bar> {
-        let mut bars = bars(&self.morning);
-        bars.extend(
-            self.morning
-                .outage
-                .iter()
-                .flat_map(|it| outage_bars(&self.size, it)),
-        );
+    fn add_bars(&self, targets: &mut Targets) {
+        add_bars_of_service(&self.morning, targets);
+        if let Some(outage) = &self.morning.outage {
+            let times = outage.time_until(100).map_or(f64::INFINITY, |time| {
+                time.div_duration_f64(self.size.outage)
+            });
+            targets.at_most(
+                "time until the last slip is in, in lengths of the outage",
+                BACKLOG_FACTOR_MAX.into(),
+                times,
+            );
+            let percent = if outage.later.came == 0 {
+                100.0
+            } else {
+                outage.later.percent()
+            };
+            targets.at_least(
+                "% checked while the slips arrive",
+                ALL_SERVED_PERCENT_MIN,
+                percent,
+            );
+        }
         let Some(audit) = &self.audit else {
-            bars.push(("the audit".to_owned(), "not made".to_owned(), false));
-            return bars;
+            targets.add("the audit", "not made", false);
+            return;
         };
-        let (over, asked) = (audit.over_quota, thousands(audit.second_rations_asked));
-        bars.push((
-            "the ledger grants no second ration".to_owned(),
-            format!("{over}; {asked} asked for a second ration"),
-            over == 0,
-        ));
-        let measured = match &audit.differences[..] {
-            [] => format!(
-                "{} sales and {} slips; {} sites asked",
-                thousands(audit.sales),
-                thousands(audit.slips),
-                audit.sites_asked
-            ),
-            [first, ..] => format!(
-                "{} differences, such as {}",
-                audit.differences.len(),
-                cell(first)
-            ),
-        };
-        let what = "the sales and the stock add up".to_owned();
-        bars.push((what, measured, audit.differences.is_empty()));
-        bars
+        let measured = format!(
+            "{}; {} asked",
+            audit.over_quota,
+            thousands(audit.second_rations_asked)
+        );
+        targets.add(
+            "the ledger grants no second ration",
+            &measured,
+            audit.over_quota == 0,
+        );
+        let measured = format!("{audit}; {} sites asked", audit.sites_asked);
+        targets.add(
+            "the sales and the stock add up",
+            &measured,
+            audit.differences.is_empty(),
+        );
     }
 }
 
-fn bars(figures: &Figures) -> Vec<Bar> {
-    let (percent, p99) = (figures.pharmacies.percent(), figures.pharmacies.time.p99);
-    let (slowest, without) = (figures.first_sale.longest, figures.terminals_without_sale);
-    let fault = figures.first_fault.as_ref();
-    vec![
-        (
-            format!(
-                "the run is valid: the generators' p99 delay is within {} ms",
-                GENERATOR_DELAY_MAX.as_millis()
-            ),
-            format!("{} ms", figures.generator_delay_p99().as_millis()),
-            figures.is_valid(),
-        ),
-        (
-            format!("{ALL_SERVED_PERCENT_MIN} % of all customers are checked within 5 s"),
-            format!("{:.2} %", figures.all.percent()),
-            figures.all.percent() >= ALL_SERVED_PERCENT_MIN,
-        ),
-        (
-            format!(
-                "{PHARMACIES_SERVED_PERCENT_MIN} % of the pharmacies' customers are checked within 5 s"
-            ),
-            format!("{percent:.2} %"),
-            percent >= PHARMACIES_SERVED_PERCENT_MIN,
-        ),
-        (
-            format!("their p99 is within {} s", PHARMACIES_P99_MAX.as_secs()),
-            format!("{} ms", p99.as_millis()),
-            p99 <= PHARMACIES_P99_MAX,
-        ),
-        (
-            format!(
-                "every terminal sells within {} s of its first attempt",
-                FIRST_SALE_TIME_MAX.as_secs()
-            ),
-            match without {
-                0 => format!("{:.1} s", slowest.as_secs_f64()),
-                _ => format!("{} have not sold", count(without)),
-            },
-            without == 0 && slowest <= FIRST_SALE_TIME_MAX,
-        ),
-        (
-            "no terminal gets an unexpected answer".to_owned(),
-            fault.map_or("0".to_owned(), |it| {
-                format!("{}, such as {}", figures.faults, cell(it))
-            }),
-            fault.is_none(),
-        ),
-    ]
+fn add_bars_of_service(figures: &Figures, targets: &mut Targets) {
+    let Figures {
+        all,
+        pharmacies,
+        first_sale,
+        faults,
+        ..
+    } = figures;
+    let [delay_max, delay] =
+        [GENERATOR_DELAY_MAX, figures.generator_delay_p99()].map(|delay| delay.as_secs_f64());
+    targets.at_most(
+        "the run is valid: p99 of the generators' delay, s",
+        delay_max,
+        delay,
+    );
+    targets.at_least(
+        "% of all customers checked within 5 s",
+        ALL_SERVED_PERCENT_MIN,
+        all.percent(),
+    );
+    targets.at_least(
+        "% of the pharmacies' customers",
+        PHARMACIES_SERVED_PERCENT_MIN,
+        pharmacies.percent(),
+    );
+    targets.at_most(
+        "their p99, s",
+        PHARMACIES_P99_SECONDS_MAX,
+        pharmacies.time.p99.as_secs_f64(),
+    );
+    let slowest = if figures.terminals_without_sale == 0 {
+        first_sale.longest.as_secs_f64()
+    } else {
+        f64::INFINITY
+    };
+    targets.at_most(
+        "longest time from a terminal's first attempt to its first sale, s",
+        FIRST_SALE_SECONDS_MAX,
+        slowest,
+    );
+    let first = figures
+        .first_fault
+        .as_ref()
+        .map(|fault| format!(", such as {}", cell(fault)));
+    let measured = format!("{faults}{}", first.unwrap_or_default());
+    targets.add(
+        "no terminal gets an unexpected answer",
+        &measured,
+        *faults == 0,
+    );
 }
 
-fn outage_bars(size: &Size, outage: &Outage) -> [Bar; 2] {
-    let (last, percent) = (outage.time_until(100), outage.later.percent());
-    [
-        (
-            format!(
-                "the last slip is in after {} times the outage",
-                outage::BACKLOG_FACTOR_MAX
-            ),
-            last.map_or("never".to_owned(), |it| {
-                format!("{:.1} times", it.div_duration_f64(size.outage))
-            }),
-            last.is_some(),
-        ),
-        (
-            format!("{ALL_SERVED_PERCENT_MIN} % are checked while the slips arrive"),
-            format!("{percent:.2} %"),
-            percent >= ALL_SERVED_PERCENT_MIN || outage.later.came == 0,
-        ),
-    ]
+/// The largest run first, and among equals a run with a control.
+fn sorted(runs: &Runs) -> Vec<(&String, &Run)> {
+    let mut runs = Vec::from_iter(runs);
+    runs.sort_by_key(|(_, run)| Reverse((run.size.terminals(), run.control.is_some())));
+    runs
 }
 
-fn outage_section(name: &str, size: &Size, outage: &Outage) -> String {
+pub(crate) fn to_markdown(runs: &Runs) -> String {
+    let (mut text, mut targets) = ("# The morning\n\n".to_owned(), Targets::default());
+    let (mut controls, mut outages, mut usages, mut mornings) =
+        (String::new(), String::new(), String::new(), Vec::new());
+    for (name, run) in sorted(runs) {
+        let Run { machine, size, .. } = run;
+        let shares = run
+            .shares
+            .map_or(String::new(), |shares| format!("; {shares}"));
+        let (weeks, past, bytes) = (
+            size.weeks,
+            thousands(run.past_sales),
+            run.state_bytes / u64::from(size.holders),
+        );
+        let _ = writeln!(
+            text,
+            "- **{name}**: {size}{shares}. Weeks in which each holder has bought: {weeks}. The ledger keeps {past} of those sales, and a \
+             node's tables have {bytes} bytes for each holder. All on {machine}."
+        );
+        targets.prefix = format!("{name}: ");
+        run.add_bars(&mut targets);
+        if let Some(control) = &run.control {
+            let _ = writeln!(
+                controls,
+                "\nThe control of {name}, without admission, {}.",
+                verdict_of(control)
+            );
+        }
+        if let Some(outage) = &run.morning.outage {
+            let (seconds, time) = (size.outage.as_secs(), outage.later.time);
+            let _ = writeln!(
+                outages,
+                "\n## An outage after {name}\n\nThe gateways are down for {seconds} s; {outage}, in {time} ms."
+            );
+        }
+        for (name, figures) in run.mornings(name) {
+            if let Some(usage) = &figures.usage {
+                let share_used = run
+                    .shares
+                    .map(|shares| shares.part_used(&usage.peak, size.gateways));
+                let _ = write!(
+                    usages,
+                    "\n### {name}\n\n{}\n\n{}",
+                    usage.limit(share_used),
+                    usage_table(usage)
+                );
+            }
+            mornings.push((name, figures));
+        }
+    }
+    let head = iter::once(String::new()).chain(mornings.iter().map(|(name, _)| name.clone()));
+    let line = |(heading, cell): Row| {
+        iter::once(heading.to_owned())
+            .chain(mornings.iter().map(|(_, figures)| cell(figures)))
+            .collect()
+    };
+    let service = grid(head.collect(), ROWS.map(line));
     format!(
-        "\n## An outage after {name}\n\nAll gateways for terminals are down for {} s. Customers come at {} of the rate that the morning \
-         had at its end. Times count from the restart.\n\n| | |\n|---|---:|\n\
-         | slips that waited | {} |\n\
-         | **seconds until half of them, 90 %, 99 % and all were in** | {} |\n\
-         | customers checked in the first {} s | {} |\n\
-         | from then until the last slip | {} |\n\
-         | their time, ms | {} |\n",
-        size.outage.as_secs(),
-        outage::LOAD_PART,
-        thousands(outage.slips()),
-        outage.times(),
-        size.time_to_return().as_secs(),
-        served(&outage.returning),
-        served(&outage.later),
-        outage.later.time,
+        "{text}\n{targets}{controls}\n## Service\n\nTimes are the median, the p99 and the longest.\n\n{service}{outages}\n\
+         ## What limits the size\n\nFrom the first terminal of a post office on. The peak is the ten seconds with the least idle time. \
+         Memory is the most that the processes of a kind had together.\n{usages}"
     )
 }
 
-fn usage_table(usage: &Usage) -> String {
-    let mut text =
-        "| | cores, mean | cores, peak | memory, MiB |\n|---|---:|---:|---:|\n".to_owned();
-    let mut row = |name: &str, cores: &dyn Fn(&Cores) -> f64, memory: String| {
-        let (mean, peak) = (cores(&usage.mean), cores(&usage.peak));
-        let _ = writeln!(text, "| {name} | {mean:.2} | {peak:.2} | {memory} |");
-    };
-    for (kind, name) in usage::NAMES.into_iter().enumerate() {
-        row(
-            name,
-            &|it| it.by_kind[kind],
-            thousands(usage.resident_bytes[kind] >> 20),
-        );
+fn verdict_of(control: &Figures) -> String {
+    let mut targets = Targets::default();
+    add_bars_of_service(control, &mut targets);
+    match &targets.unmet()[..] {
+        _ if !control.is_valid() => "is invalid: its generators were late".to_owned(),
+        [] => "meets these targets too, so at this size and load they say nothing about admission"
+            .to_owned(),
+        missed => format!("misses: {}", missed.join("; ")),
     }
-    row("other work", &|it| it.other, String::new());
-    row("idle", &|it| it.idle, String::new());
-    text
+}
+
+/// Of the smallest run with a control, or else of the largest run. Far beyond the machine's capacity, the generators
+/// starve as well, and a plot shows little of the cluster.
+fn panels(runs: &Runs) -> [Panel; 2] {
+    let runs = sorted(runs);
+    let (name, run) = runs
+        .iter()
+        .rfind(|(_, run)| run.control.is_some())
+        .unwrap_or(&runs[0]);
+    let lines = |who: &str, value: fn(&Point) -> f64| {
+        let points = |figures: &Figures| {
+            figures
+                .points
+                .iter()
+                .map(|point| (point.second, value(point)))
+                .collect()
+        };
+        Vec::from_iter(
+            run.mornings(who)
+                .into_iter()
+                .map(|(name, figures)| (name, points(figures))),
+        )
+    };
+    let marks = [
+        (run.size.nine_o_clock(), "post offices connect"),
+        (run.size.kill(), "a node is killed"),
+    ];
+    let panel = |title: &str, lines| Panel {
+        lines,
+        marks: marks
+            .map(|(at, event)| (at.as_secs_f64(), event.to_owned()))
+            .into(),
+        ..Panel::new(title, "seconds")
+    };
+    let served = [
+        lines("all", |point| point.served_per_second),
+        lines("pharmacies", |point| point.pharmacies_served_per_second),
+    ];
+    let p99 = lines("pharmacies", |point| {
+        point.pharmacies_p99.as_secs_f64() * 1e3
+    });
+    [
+        panel(
+            &format!("Customers checked a second: {name}"),
+            served.concat(),
+        ),
+        panel("p99 of a customer at a pharmacy, ms", p99),
+    ]
+}
+
+fn usage_table(
+    Usage {
+        mean,
+        peak,
+        resident_bytes,
+        ..
+    }: &Usage,
+) -> String {
+    let kinds = usage::NAMES.into_iter().enumerate().map(|(kind, user)| {
+        figures! { user, mean_cores: mean.by_kind[kind], peak_cores: peak.by_kind[kind], memory_mib: resident_bytes[kind] >> 20 }
+    });
+    let rest = [
+        figures! { user: "other work", mean_cores: mean.other, peak_cores: peak.other },
+        figures! { user: "idle", mean_cores: mean.idle, peak_cores: peak.idle },
+    ];
+    table(&Vec::from_iter(kinds.chain(rest)))
 }
 
 fn served(service: &Service) -> String {

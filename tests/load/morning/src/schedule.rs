@@ -2,11 +2,10 @@
 
 use std::{ops::Range, time::Duration};
 
-use quorate_storm::seen::Window;
 use quorate_workload::prng::Prng;
 use serde::{Deserialize, Serialize};
 
-use crate::{outage, size::Size};
+use crate::{clock::Window, outage, size::Size};
 
 /// One holder in so many comes again, for a second ration.
 const GREEDY_ONE_IN: u32 = 50;

@@ -2,7 +2,7 @@
 
 use std::{fmt, time::Duration};
 
-use quorate_storm::seen::Times;
+use quorate_driver::Latencies;
 use serde::{Deserialize, Serialize};
 
 use crate::messages::Visit;
@@ -45,7 +45,7 @@ impl Service {
 
 impl Spread {
     pub(crate) fn of(times: impl Iterator<Item = Duration>) -> Self {
-        let times = Times::of(times);
+        let times = Latencies::from_iter(times);
         Self {
             median: times.at(0.5),
             p99: times.at(0.99),

@@ -4,7 +4,7 @@ use std::{fmt, thread, time::Duration};
 
 use anyhow::ensure;
 use clap::Args;
-use quorate_harness::chart::thousands;
+use quorate_meter::figure::thousands;
 use serde::{Deserialize, Serialize};
 
 /// Terminals of one gateway or generator. A process may have only 20,000 files. And from 14,000 connections to one address on,

@@ -10,21 +10,22 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use futures_util::{StreamExt as _, TryStreamExt as _, future::try_join_all, stream};
+use quorate_chaos::shim::{self, Shim};
 use quorate_client::AdminClient;
 use quorate_harness::{
     archive::Archiver,
-    chart::thousands,
     cluster::{Cluster, ClusterOptions, Process},
     scheme::Scheme,
 };
 use quorate_link::Env;
+use quorate_meter::figure::thousands;
 use quorate_proto::{admin::IssueCardsRequest, counts::ShardTotals};
 use quorate_workload::Holders;
 
 use crate::{
     books::Books,
     country::Country,
-    limit::{Limit, SlowDisk},
+    limit::Limit,
     messages::Visit,
     past,
     ration::Ration,
@@ -44,9 +45,7 @@ const CALLS_PER_OPERATOR: usize = 8;
 /// As many as a gateway issues at once.
 const CARDS_PER_CALL: usize = 1000;
 /// The deliberate bug of the control.
-const NO_ADMISSION: &str = "no-admission";
-/// Of each process, after a failure.
-const LOG_LINES_SHOWN: usize = 8;
+pub(crate) const NO_ADMISSION: &str = "no-admission";
 
 pub(crate) struct Stage {
     /// Before the cluster, so that it ends before its directory is removed.
@@ -59,7 +58,8 @@ pub(crate) struct Stage {
     pub(crate) past: ShardTotals,
     pub(crate) turnout: Turnout,
     pub(crate) books: Books,
-    pub(crate) slow_disk: Option<SlowDisk>,
+    /// Delays the syncs of all nodes.
+    pub(crate) slow_disk: Option<Shim>,
 }
 
 impl Stage {
@@ -88,7 +88,7 @@ impl Stage {
             let mut cluster = Cluster::lay_out(options).await?;
             let slow_disk = limits
                 .contains(&Limit::Disks)
-                .then(|| SlowDisk::install(&mut cluster))
+                .then(|| preload_shim(&mut cluster))
                 .transpose()?;
             cluster.found().await?;
             Scheme::install(&mut cluster, Some(holders.program())).await?;
@@ -166,6 +166,16 @@ impl Stage {
         Ok(())
     }
 
+    /// Fails if the disks should be slow and no sync was delayed so far, as with a statically linked binary.
+    pub(crate) fn check_slow_disk(&self) -> anyhow::Result<()> {
+        let counts = self.slow_disk.as_ref().map(Shim::counts).transpose()?;
+        ensure!(
+            counts.is_none_or(|counts| counts.syncs_delayed > 0),
+            "no sync was delayed"
+        );
+        Ok(())
+    }
+
     /// Adds visits to the books.
     pub(crate) fn book(&mut self, visits: &[Visit]) {
         for visit in visits {
@@ -231,9 +241,7 @@ impl Stage {
     pub(crate) fn print_logs(&self) {
         let servers = self.cluster.nodes.iter().chain(&self.cluster.gateways);
         for process in servers.chain([&self.archiver.process]) {
-            let log = process.log();
-            let earlier = log.lines().count().saturating_sub(LOG_LINES_SHOWN);
-            for line in log.lines().skip(earlier) {
+            for line in process.log_tail() {
                 eprintln!("{}: {line}", process.name);
             }
         }
@@ -259,6 +267,21 @@ pub(crate) async fn step<T>(
     let done = work.await.with_context(|| what.to_owned())?;
     println!("  {:.1} s", (env.monotonic() - began).as_secs_f64());
     Ok(done)
+}
+
+/// Preloads the library of the chaos tests into all nodes, from their next start on. It delays nothing yet.
+fn preload_shim(cluster: &mut Cluster) -> anyhow::Result<Shim> {
+    let (library, shim) = (
+        shim::build(&cluster.path(""))?,
+        Shim::new(&cluster.path("shim.control"))?,
+    );
+    for (name, value) in shim.variables(&library) {
+        cluster
+            .nodes
+            .iter_mut()
+            .for_each(|node| node.environment(&name, &value));
+    }
+    Ok(shim)
 }
 
 async fn import(cluster: &Cluster, country: &Country) -> anyhow::Result<()> {

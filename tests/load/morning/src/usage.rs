@@ -2,9 +2,10 @@
 
 use std::{collections::HashMap, time::Duration};
 
-use quorate_harness::machine;
-use quorate_storm::seen::Window;
+use quorate_meter::machine;
 use serde::{Deserialize, Serialize};
+
+use crate::clock::Window;
 
 /// The peak is the mean of so many samples in a row.
 const PEAK_SAMPLES: usize = 10;

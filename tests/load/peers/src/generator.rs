@@ -1,17 +1,17 @@
-//! Closed-loop clients on one thread, as `quorate load` has them.
+//! Closed-loop clients on one thread, with the schedule and the percentiles of `quorate load`.
 
 use std::{
     collections::BTreeMap,
     path::Path,
     sync::{
-        Arc,
+        Arc, Mutex,
         atomic::{AtomicU64, Ordering::Relaxed},
     },
     time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, ensure};
-use serde::Serialize;
+use anyhow::ensure;
+use quorate_driver::{Latencies, Schedule};
 use tokio::task::JoinSet;
 
 use crate::{
@@ -26,7 +26,6 @@ pub(crate) const WARM_UP: Duration = Duration::from_secs(2);
 const RIVALS: u64 = 8;
 
 /// One load on one system.
-#[derive(Clone, Debug, Serialize)]
 pub(crate) struct Round {
     pub(crate) per_second: f64,
     pub(crate) p50_ms: f64,
@@ -55,62 +54,51 @@ pub(crate) async fn measure<P: Peer>(
     for _ in 0..P::connections(load) {
         connections.push(Arc::new(peer.connect().await?));
     }
-    let next_citizen = Arc::new(AtomicU64::new(0));
-    let measured_from = Instant::now() + WARM_UP;
-    let mut clients = JoinSet::new();
-    for connection in connections.iter().cycle().take(load.clients) {
-        clients.spawn(client(
-            connection.clone(),
-            next_citizen.clone(),
-            load.kind == Kind::Checks,
-            measured_from,
-            measured_from + duration,
-        ));
-    }
-    let used = Used::during(measured_from, duration, directory).await;
-    let mut latencies = Vec::new();
-    while let Some(ended) = clients.join_next().await {
-        latencies.extend(ended??);
-    }
-    let per_second = latencies.len() as f64 / measured_from.elapsed().as_secs_f64();
-    latencies.sort_unstable();
-    let percentile = |percent: usize| {
-        let latency = latencies.get(latencies.len() * percent / 100);
-        latency.map(|latency| latency.as_secs_f64() * 1e3)
+    let (began, mut clients) = (Instant::now(), JoinSet::new());
+    let schedule = Schedule {
+        end: Some(WARM_UP + duration),
+        ..Schedule::default()
     };
+    let shared = Arc::new((AtomicU64::new(0), Mutex::new(Latencies::default())));
+    for client in 0..load.clients {
+        let connection = connections[client % connections.len()].clone();
+        let shared = shared.clone();
+        clients.spawn(async move {
+            let (next_citizen, latencies) = &*shared;
+            loop {
+                let citizen = next_citizen.fetch_add(1, Relaxed);
+                let Some(start) = schedule.due(citizen, began.elapsed()) else {
+                    return Ok(());
+                };
+                let sale = Sale::first(citizen);
+                let granted = if load.kind == Kind::Checks {
+                    connection.check(sale).await?
+                } else {
+                    connection.sell(sale).await?
+                };
+                ensure!(granted, "a first sale was denied");
+                if start >= WARM_UP {
+                    latencies
+                        .lock()
+                        .expect("no client panics")
+                        .add(began.elapsed() - start);
+                }
+            }
+        });
+    }
+    let used = Used::during(began + WARM_UP, duration, directory).await;
+    while let Some(ended) = clients.join_next().await {
+        ended??;
+    }
+    let latencies = shared.1.lock().expect("no client panics");
+    ensure!(latencies.count() > 0, "no call was answered");
+    let per_second = latencies.count() as f64 / (began.elapsed() - WARM_UP).as_secs_f64();
     Ok(Round {
         per_second,
-        p50_ms: percentile(50).context("no call was answered")?,
-        p99_ms: percentile(99).context("no call was answered")?,
+        p50_ms: latencies.ms_at(0.5),
+        p99_ms: latencies.ms_at(0.99),
         usage: used.per_call(per_second),
     })
-}
-
-/// Calls until `end`, each time for another citizen, and returns the latencies.
-async fn client(
-    connection: Arc<impl Calls>,
-    next_citizen: Arc<AtomicU64>,
-    checks: bool,
-    measured_from: Instant,
-    end: Instant,
-) -> anyhow::Result<Vec<Duration>> {
-    let mut latencies = Vec::new();
-    loop {
-        let start = Instant::now();
-        if start >= end {
-            return Ok(latencies);
-        }
-        let sale = Sale::first(next_citizen.fetch_add(1, Relaxed));
-        let granted = if checks {
-            connection.check(sale).await?
-        } else {
-            connection.sell(sale).await?
-        };
-        ensure!(granted, "a first sale was denied");
-        if start >= measured_from {
-            latencies.push(start.elapsed());
-        }
-    }
 }
 
 /// Verifies the operation: simultaneous sales to a citizen are granted up to the limit, and repeating them changes neither

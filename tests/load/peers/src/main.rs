@@ -4,48 +4,38 @@
 //! describes how each system is set up. Only one system runs at a time. It starts empty for each load, and all systems
 //! take turns within a load, so that a slow minute affects all of them.
 
-#[expect(dead_code, reason = "only storms have linear axes")]
-#[path = "../../../harness/src/chart.rs"]
-mod chart;
 mod etcd;
 mod front;
 mod generator;
-mod machine;
-#[path = "../../../harness/src/median.rs"]
-mod median;
 mod postgres;
 mod quorate;
 mod redis;
 mod report;
-#[path = "../../../harness/src/results.rs"]
-mod results;
 mod sale;
 mod servers;
-mod targets;
+mod system;
 mod usage;
 mod zones;
 
 use std::{
     collections::BTreeSet,
-    fs::{self, Permissions},
-    io,
+    fs::{self, File, Permissions},
+    io::{self, Write as _},
     os::unix::fs::PermissionsExt as _,
     path::{Path, PathBuf},
-    time::Duration,
+    time::{Duration, Instant},
 };
 
-use anyhow::{Context as _, bail, ensure};
-use clap::{Args, Parser, Subcommand, ValueEnum};
-use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
-use serde::Serialize;
-use tokio::signal::unix::{SignalKind, signal};
+use anyhow::{Context as _, ensure};
+use clap::{Args, Parser, Subcommand};
+use quorate_meter::{figure::median, figures, machine, report::Report, until_signal};
 
 use front::{Front, Log, Nothing, Tables, TablesInZones};
 use generator::Round;
-use machine::Machine;
 use quorate::FuelYear;
-use report::{Report, Row};
+use report::Row;
 use sale::{Kind, Load};
+use system::System;
 
 /// As in `quorate`, so that neither the front nor the generator is at a disadvantage.
 #[global_allocator]
@@ -129,53 +119,7 @@ impl Server {
     }
 }
 
-/// A measured system.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ValueEnum)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum System {
-    Quorate,
-    PostgresFront,
-    Limit,
-    #[value(alias = "echo")]
-    Front,
-    Postgres,
-    Redis,
-    Etcd,
-}
-
 impl System {
-    const ALL: [Self; 7] = [
-        Self::Quorate,
-        Self::PostgresFront,
-        Self::Limit,
-        Self::Front,
-        Self::Postgres,
-        Self::Redis,
-        Self::Etcd,
-    ];
-
-    pub(crate) const fn name(self) -> &'static str {
-        match self {
-            Self::Quorate => "Quorate",
-            Self::PostgresFront => "front + PostgreSQL",
-            Self::Limit => "the limit",
-            Self::Front => "bare front",
-            Self::Postgres => "bare PostgreSQL",
-            Self::Redis => "bare Redis",
-            Self::Etcd => "bare etcd",
-        }
-    }
-
-    /// Its program, and the Debian package that has it.
-    const fn package(self) -> Option<(&'static str, &'static str)> {
-        match self {
-            Self::Quorate | Self::Limit | Self::Front => None,
-            Self::Postgres | Self::PostgresFront => Some(("postgres", "postgresql")),
-            Self::Redis => Some(("redis-server", "redis-server")),
-            Self::Etcd => Some(("etcd", "etcd-server")),
-        }
-    }
-
     /// Whether it is measured with this load.
     fn takes(self, load: Load, options: &Options) -> bool {
         let is_chosen = options.loads.is_empty() || options.loads.contains(&load.kind);
@@ -230,22 +174,8 @@ fn main() -> anyhow::Result<()> {
         return server.run();
     }
     // Some loads have 2,000 connections. The servers inherit the limit.
-    let files = getrlimit(Resource::Nofile);
-    let all = Rlimit {
-        current: files.maximum,
-        ..files
-    };
-    setrlimit(Resource::Nofile, all)?;
-    runtime()?.block_on(async {
-        let mut terminated = signal(SignalKind::terminate())?;
-        // Dropping the measurement stops the servers.
-        tokio::select! {
-            biased;
-            _ = tokio::signal::ctrl_c() => bail!("interrupted"),
-            _ = terminated.recv() => bail!("terminated"),
-            ended = compare(&options) => ended,
-        }
-    })
+    machine::allow_all_files()?;
+    runtime()?.block_on(until_signal(compare(&options)))
 }
 
 /// One thread: fewer switches between threads, and more calls a second than with several on a machine of two cores.
@@ -263,8 +193,6 @@ async fn compare(options: &Options) -> anyhow::Result<()> {
     // PostgreSQL's servers run as another user.
     fs::set_permissions(directory.path(), Permissions::from_mode(0o755))?;
     let data = directory.path().join("data");
-    let machine = Machine::describe(directory.path())?;
-    println!("{}", machine.text());
     let mut versions = BTreeSet::new();
     if systems.contains(&System::Quorate) {
         versions.insert(format!("quorate {}", servers::version(&options.program)?));
@@ -273,14 +201,26 @@ async fn compare(options: &Options) -> anyhow::Result<()> {
         let program = servers::find(name).context("a program was removed")?;
         versions.insert(format!("{name} {}", servers::version(&program)?));
     }
-    let (mut rows, mut failures) = (Vec::new(), Vec::new());
+    let &Options {
+        rounds,
+        seconds,
+        vehicles,
+        ..
+    } = options;
+    let (mut report, mut rows, mut failures) = (Report::default(), Vec::new(), Vec::new());
+    let linux = fs::read_to_string("/proc/sys/kernel/osrelease")?;
+    report.add(figures! { versions, linux: linux.trim(), sync_ms: sync_ms(directory.path())?, rounds, seconds, vehicles });
     for load in Load::ALL {
         let measured = systems.iter().filter(|system| system.takes(load, options));
-        rows.extend(measured.map(|system| Row::new(*system, load)));
+        rows.extend(measured.map(|system| Row {
+            system: *system,
+            load,
+            rounds: Vec::new(),
+        }));
     }
     let fuel = FuelYear {
         directory: &directory.path().join("fuel"),
-        vehicles: options.vehicles,
+        vehicles,
     };
     if rows.iter().any(|row| row.load == Load::FUEL) {
         println!("playing a year of fuel for {} vehicles", fuel.vehicles);
@@ -319,22 +259,34 @@ async fn compare(options: &Options) -> anyhow::Result<()> {
             }
         }
     }
-    let report = Report {
-        date: jiff::Timestamp::now().strftime("%F").to_string(),
-        machine,
-        versions: versions.into_iter().collect(),
-        seconds: options.seconds,
-        rounds: options.rounds,
-        vehicles: options.vehicles,
-        rows,
-        slips_per_second,
-        failures,
-    };
-    println!("\n{}", report.to_markdown());
-    report.write(&options.report_dir)?;
-    let failed = report.failures.len();
-    ensure!(failed == 0, "{failed} measurements failed");
+    report.add(figures! { paper_sales_per_second_from_one_terminal: median(slips_per_second) });
+    report::summarise(&rows, &mut report);
+    report
+        .notes
+        .extend(failures.iter().map(|failure| format!("Failed: {failure}")));
+    report.write(
+        &options.report_dir,
+        "peers",
+        "Comparison with other systems",
+    )?;
+    ensure!(
+        failures.is_empty(),
+        "{} measurements failed",
+        failures.len()
+    );
     Ok(())
+}
+
+/// The median time to append 4 KiB to a file and sync it.
+fn sync_ms(directory: &Path) -> io::Result<f64> {
+    let mut file = File::create(directory.join("sync"))?;
+    let times = (0..200).map(|_| {
+        let start = Instant::now();
+        file.write_all(&[1; 4096])?;
+        file.sync_data()
+            .map(|()| start.elapsed().as_secs_f64() * 1e3)
+    });
+    Ok(median(times.collect::<io::Result<Vec<_>>>()?))
 }
 
 /// Creates the directory, or deletes what is in it.

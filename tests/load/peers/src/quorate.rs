@@ -51,22 +51,28 @@ pub(crate) async fn measure(
         _ => Cluster::demo(program, directory, |_| Ok(()))?,
     };
     let mut command = Command::new(program);
-    command.args(["load", "--context"]).arg(&cluster.context);
-    command.args(["-o", "json", "--log", "quorate=info"]);
-    if load.kind == Kind::Fuel {
-        command.args(fuel.measured_customers());
+    command
+        .args(["load", "--context"])
+        .arg(&cluster.context)
+        .arg("--sites")
+        .arg(write_sites(directory)?);
+    let customers = if load.kind == Kind::Fuel {
+        fuel.measured_customers()
     } else {
-        command.args(["--citizens", CITIZENS]);
-    }
-    command.arg("--sites").arg(write_sites(directory)?);
+        format!("--citizens {CITIZENS}")
+    };
     let sites = if load.kind == Kind::OneSite { 1 } else { SITES };
-    command.args(["--site-count", &sites.to_string()]);
-    command.args(["--clients", &load.clients.to_string()]);
-    command.args(["--connections", &load.shared_connections().to_string()]);
-    command.args(["--warmup", &format!("{}s", WARM_UP.as_secs())]);
-    command.args(["--duration", &format!("{}s", duration.as_secs())]);
-    let checks = load.kind == Kind::Checks;
-    command.args(["--checks", if checks { "1" } else { "0" }]);
+    let (clients, connections, checks) = (
+        load.clients,
+        load.shared_connections(),
+        load.kind == Kind::Checks,
+    );
+    let flags = format!(
+        "-o json --log quorate=info {customers} --site-count {sites} --clients {clients} --connections {connections} \
+         --warmup {WARM_UP:?} --duration {duration:?} --checks {}",
+        u8::from(checks)
+    );
+    command.args(flags.split(' '));
     command.stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut generator = command.kill_on_drop(true).spawn()?;
 

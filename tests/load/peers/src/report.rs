@@ -1,227 +1,157 @@
-//! The report, for people and for programs.
+//! The medians of all measurements, and what Quorate should reach. Each target is a ratio within one run, so that it holds on any machine.
 
-use std::{fmt::Write as _, fs, path::Path};
-
-use serde::{Serialize, Serializer};
+use quorate_meter::{chart::Panel, figure::median, figures, report::Report};
 
 use crate::{
-    System,
-    chart::{Line, Panel, Scale, thousands, to_svg},
     generator::Round,
-    machine::Machine,
-    median::median,
     sale::{Kind, Load},
-    targets,
+    system::System::{self, Front, Limit, PostgresFront, Quorate},
     usage::Role,
 };
 
-/// All measurements.
-#[derive(Debug, Serialize)]
-pub(crate) struct Report {
-    pub(crate) date: String,
-    pub(crate) machine: Machine,
-    pub(crate) versions: Vec<String>,
-    pub(crate) seconds: u64,
-    pub(crate) rounds: u16,
-    /// Of the load with fuel.
-    pub(crate) vehicles: u32,
-    pub(crate) rows: Vec<Row>,
-    /// Paper sales that one terminal uploads to Quorate, by round.
-    pub(crate) slips_per_second: Vec<f64>,
-    /// Measurements that are missing from the medians.
-    pub(crate) failures: Vec<String>,
-}
+const BUSY: Load = Load::sales(512);
+
+/// The least rate of Quorate under a load, as a multiple of the rate in another row.
+const RATES_MIN: [(Load, (System, Load), f64); 11] = [
+    (Load::sales(1), (PostgresFront, Load::sales(1)), 1.0),
+    (Load::sales(8), (PostgresFront, Load::sales(8)), 1.0),
+    (Load::sales(64), (PostgresFront, Load::sales(64)), 1.5),
+    (BUSY, (PostgresFront, BUSY), 2.3),
+    (Load::sales(1), (Limit, Load::sales(1)), 0.6),
+    (Load::sales(8), (Limit, Load::sales(8)), 0.35),
+    (Load::sales(64), (Limit, Load::sales(64)), 0.3),
+    (BUSY, (Limit, BUSY), 0.36),
+    (BUSY, (Quorate, Load::ONE_SITE), 0.95),
+    (Load::SEPARATE, (PostgresFront, Load::SEPARATE), 1.5),
+    (Load::FUEL, (Quorate, BUSY), 0.35),
+];
+
+/// The most processor time for a sale, as a multiple of that of the same role with the bare front.
+const PROCESSOR_MAX: [(Role, &str, f64); 2] = [
+    (Role::Front, "the gateway, against the bare front", 2.2),
+    (Role::Client, "our client, against a bare tonic client", 1.4),
+];
 
 /// One load on one system.
-#[derive(Debug, Serialize)]
 pub(crate) struct Row {
     pub(crate) system: System,
-    #[serde(serialize_with = "name")]
     pub(crate) load: Load,
     pub(crate) rounds: Vec<Round>,
 }
 
-fn name<S: Serializer>(load: &Load, serializer: S) -> Result<S::Ok, S::Error> {
-    serializer.serialize_str(&load.name())
-}
+/// Adds the table, the targets and the plots. A row without a round is left out.
+pub(crate) fn summarise(rows: &[Row], report: &mut Report) {
+    let rows = Vec::from_iter(rows.iter().filter(|row| !row.rounds.is_empty()));
+    // NaN if the row was not measured.
+    let median_of = |(system, load), figure: &dyn Fn(&Round) -> f64| {
+        let found = rows
+            .iter()
+            .filter(|row| (row.system, row.load) == (system, load));
+        median(found.flat_map(|row| &row.rounds).map(figure))
+    };
+    let ratio = |load, other, figure: &dyn Fn(&Round) -> f64| {
+        median_of((Quorate, load), figure) / median_of(other, figure)
+    };
+    let rate = |round: &Round| round.per_second;
 
-impl Row {
-    pub(crate) const fn new(system: System, load: Load) -> Self {
-        Self {
+    report.notes.push(
+        "May this citizen buy one more this week? If so, record it, synced in two copies before the answer. The figures are medians of \
+         the rounds. Processor time is for one call: at the client, at the gateway or the front, at the nodes or the database, and at the \
+         proxies between zones. The thread switches are those of all servers."
+            .to_owned(),
+    );
+    for &&Row {
+        system,
+        load,
+        ref rounds,
+    } in &rows
+    {
+        let of = |figure: &dyn Fn(&Round) -> f64| median(rounds.iter().map(figure));
+        if load == Load::COUNTED {
+            for role in [Role::Front, Role::Store] {
+                let allocations = of(&|round| round.usage_of(role).allocations);
+                let copied_bytes = of(&|round| round.usage_of(role).moved_bytes);
+                report.add_row(
+                    "memory for one sale",
+                    &figures! { role, allocations, copied_bytes },
+                );
+            }
+            continue;
+        }
+        let roles = [Role::Client, Role::Front, Role::Store, Role::Proxy];
+        let [client_us, front_us, store_us, proxy_us] =
+            roles.map(|role| of(&|round| round.usage_of(role).processor_us));
+        let row = figures! {
+            load: load.name(),
             system,
-            load,
-            rounds: Vec::new(),
-        }
+            per_second: of(&rate),
+            p50_ms: of(&|round| round.p50_ms),
+            p99_ms: of(&|round| round.p99_ms),
+            quorate_against_it: (system != Quorate).then(|| ratio(load, (system, load), &rate)),
+            client_us, front_us, store_us, proxy_us,
+            switches: of(&|round| round.usage_of(Role::Front).switches + round.usage_of(Role::Store).switches),
+            rounds: Vec::from_iter(rounds.iter().map(rate)),
+        };
+        report.add_row("rows", &row);
     }
 
-    pub(crate) fn median(&self, value: impl Fn(&Round) -> f64) -> f64 {
-        median(self.rounds.iter().map(value))
-    }
-
-    pub(crate) fn p99_ms(&self) -> f64 {
-        self.median(|round| round.p99_ms)
-    }
-
-    pub(crate) fn per_second(&self) -> f64 {
-        self.median(|round| round.per_second)
-    }
-
-    /// For one call.
-    pub(crate) fn processor_us(&self, role: Role) -> f64 {
-        self.median(|round| round.usage_of(role).processor_us)
-    }
-
-    /// Of all servers, for one call.
-    pub(crate) fn switches(&self) -> f64 {
-        self.median(|round| {
-            round.usage_of(Role::Front).switches + round.usage_of(Role::Store).switches
-        })
-    }
-}
-
-impl Report {
-    /// `None` if it was not measured.
-    pub(crate) fn row(&self, system: System, load: Load) -> Option<&Row> {
-        let mut rows = self.rows.iter();
-        rows.find(|row| row.system == system && row.load == load && !row.rounds.is_empty())
-    }
-
-    pub(crate) fn to_markdown(&self) -> String {
-        let mut text = format!(
-            "# Comparison with other systems\n\n\
-             May this citizen buy one more this week? If so, record it, synced in two copies before the answer. \
-             Written by `make bench-peers`; `docs/internals/benchmarks.md` describes how each system is set up.\n\n\
-             {}. Servers and load generator share the cores. {}. Medians of {} × {} s.\n\n",
-            self.machine.text(),
-            self.versions.join(", "),
-            self.rounds,
-            self.seconds,
+    let targets = &mut report.targets;
+    for (load, other @ (system, other_load), least) in RATES_MIN {
+        let against = if system == Quorate {
+            other_load.name()
+        } else {
+            system.name().to_owned()
+        };
+        targets.at_least(
+            &format!("{}, against {against}", load.name()),
+            least,
+            ratio(load, other, &rate),
         );
-        text += &format!(
-            "## Targets\n\n{}\n## Measurements\n\n",
-            targets::table(self)
+    }
+    let what = format!(
+        "p99 of {}, against {}",
+        Load::SEPARATE.name(),
+        PostgresFront.name()
+    );
+    targets.at_most(
+        &what,
+        1.0,
+        ratio(Load::SEPARATE, (PostgresFront, Load::SEPARATE), &|round| {
+            round.p99_ms
+        }),
+    );
+    for (role, name, most) in PROCESSOR_MAX {
+        let measured = ratio(BUSY, (Front, BUSY), &|round| {
+            round.usage_of(role).processor_us
+        });
+        targets.at_most(
+            &format!("{}: processor time of {name}", BUSY.name()),
+            most,
+            measured,
         );
-        text += &self.measurements();
-        text += &self.notes();
-        if !self.slips_per_second.is_empty() {
-            let per_second = median(self.slips_per_second.clone());
-            let per_second = thousands(per_second.round() as u64);
-            let _ = writeln!(
-                text,
-                "\nOne terminal uploads {per_second} paper sales per second to Quorate."
-            );
-        }
-        for failure in &self.failures {
-            let _ = writeln!(text, "\nFailed: {failure}");
-        }
-        text
     }
 
-    fn measurements(&self) -> String {
-        let mut text = String::from(
-            "The last four columns are for one call: the processor time of the client, of the gateway or the front, and of the nodes or \
-             the database; and the thread switches of all servers.\n\n\
-             | load | system | per second | p50 ms | p99 ms | Quorate / system | client µs | front µs | store µs | switches |\n\
-             |---|---|---:|---:|---:|---:|---:|---:|---:|---:|\n",
-        );
-        let timed = self.rows.iter().filter(|row| row.load != Load::COUNTED);
-        for row in timed.filter(|row| !row.rounds.is_empty()) {
-            let quorate = self.row(System::Quorate, row.load);
-            let ratio = match quorate {
-                Some(quorate) if row.system != System::Quorate => {
-                    format!("{:.2}", quorate.per_second() / row.per_second())
-                }
-                _ => String::new(),
-            };
-            let _ = writeln!(
-                text,
-                "| {} | {} | {} | {:.1} | {:.1} | {ratio} | {:.0} | {:.0} | {:.0} | {:.1} |",
-                row.load.name(),
-                row.system.name(),
-                thousands(row.per_second().round() as u64),
-                row.median(|round| round.p50_ms),
-                row.p99_ms(),
-                row.processor_us(Role::Client),
-                row.processor_us(Role::Front),
-                row.processor_us(Role::Store),
-                row.switches(),
-            );
-        }
-        text
-    }
-
-    /// What the table has no column for.
-    fn notes(&self) -> String {
-        let mut text = String::new();
-        let zones = [System::Quorate, System::PostgresFront].map(|it| self.row(it, Load::ZONES));
-        if let [Some(own), Some(other)] = zones {
-            let [own, other] = [own, other].map(|row| row.processor_us(Role::Proxy));
-            let _ = writeln!(
-                text,
-                "\nThe proxies between zones share the cores. For one sale, they take {own:.0} µs with Quorate and {other:.0} µs with PostgreSQL."
-            );
-        }
-        if self.row(System::Quorate, Load::FUEL).is_some() {
-            let vehicles = thousands(self.vehicles.into());
-            let _ = writeln!(text, "\nThe fuel is sold to {vehicles} vehicles, in turn.");
-        }
-        if let Some(counted) = self.row(System::Quorate, Load::COUNTED) {
-            let clients = Load::COUNTED.clients;
-            let _ = writeln!(
-                text,
-                "\n| one sale, {clients} clients | allocations | KiB copied |\n|---|---:|---:|"
-            );
-            for (role, name) in [(Role::Front, "the gateway"), (Role::Store, "three nodes")] {
-                let allocations = counted.median(|round| round.usage_of(role).allocations);
-                let kib = counted.median(|round| round.usage_of(role).moved_bytes / 1024.0);
-                let _ = writeln!(text, "| {name} | {allocations:.0} | {kib:.0} |");
-            }
-        }
-        text
-    }
-
-    /// One line for each system, over the number of clients that sell.
-    fn lines(&self, value: impl Fn(&Round) -> f64) -> Vec<Line> {
+    let panel = |title, figure: &dyn Fn(&Round) -> f64| {
         let line = |system: System| {
-            let mut rows: Vec<&Row> = self.rows.iter().collect();
-            rows.retain(|row| {
-                row.system == system && row.load.kind == Kind::Sales && !row.rounds.is_empty()
+            let sales = rows
+                .iter()
+                .filter(|row| row.system == system && row.load.kind == Kind::Sales);
+            let points = sales.map(|row| {
+                (
+                    row.load.clients as f64,
+                    median(row.rounds.iter().map(figure)),
+                )
             });
-            let point = |row: &&Row| (row.load.clients as f64, row.median(&value));
-            Line {
-                name: system.name().to_owned(),
-                points: rows.iter().map(point).collect(),
-            }
+            (system.name().to_owned(), points.collect())
         };
-        System::ALL.map(line).into()
-    }
-
-    /// Writes `peers.md`, `peers.json` and the charts.
-    pub(crate) fn write(&self, directory: &Path) -> anyhow::Result<()> {
-        fs::create_dir_all(directory)?;
-        let chart = |title, lines| {
-            let x_title = "clients (2,000: with a connection each)";
-            to_svg(&[Panel {
-                title,
-                x_title,
-                scale: Scale::Logarithmic,
-                lines,
-                marks: &[],
-            }])
-        };
-        let throughput = chart("Sales per second", self.lines(|round| round.per_second));
-        let latency = chart(
-            "Median latency of a sale, ms",
-            self.lines(|round| round.p50_ms),
-        );
-        let charts = "\n![Sales per second, by clients](peers-throughput.svg)\n\n\
-                      ![Median latency of a sale, by clients](peers-latency.svg)\n";
-        fs::write(directory.join("peers-throughput.svg"), throughput)?;
-        fs::write(directory.join("peers-latency.svg"), latency)?;
-        crate::results::write_page(&directory.join("peers.md"), &(self.to_markdown() + charts))?;
-        let json = serde_json::to_string_pretty(self)?;
-        fs::write(directory.join("peers.json"), json + "\n")?;
-        println!("written to {}", directory.display());
-        Ok(())
-    }
+        Panel {
+            is_logarithmic: true,
+            lines: System::ALL.map(line).into(),
+            ..Panel::new(title, "clients")
+        }
+    };
+    report.panels.extend([
+        panel("Sales a second", &rate),
+        panel("Median latency of a sale, ms", &|round| round.p50_ms),
+    ]);
 }

@@ -3,9 +3,14 @@
 use std::path::Path;
 
 use clap::ValueEnum;
+use quorate_meter::figure::thousands;
+use rand_xoshiro::{
+    SplitMix64,
+    rand_core::{Rng as _, SeedableRng as _},
+};
 use uuid::Uuid;
 
-use crate::{chart::thousands, zones};
+use crate::zones;
 
 /// Units that a citizen may buy in a week.
 pub(crate) const LIMIT: i32 = 2;
@@ -32,11 +37,12 @@ pub(crate) struct Sale {
 impl Sale {
     /// The first sale to citizen `number`. Citizens come in random order, as hashes of their IDs do.
     pub(crate) fn first(number: u64) -> Self {
-        let citizen = mix(number);
+        // The first number of this generator is a permutation of its seed, so no two citizens are the same.
+        let mut random = SplitMix64::seed_from_u64(number);
         Self {
-            citizen: citizen.cast_signed(),
+            citizen: random.next_u64().cast_signed(),
             week: WEEK,
-            request: Uuid::from_u64_pair(mix(citizen), number),
+            request: Uuid::from_u64_pair(random.next_u64(), number),
         }
     }
 
@@ -52,14 +58,6 @@ impl Sale {
             ..self
         }
     }
-}
-
-/// SplitMix64: a permutation of the numbers.
-const fn mix(number: u64) -> u64 {
-    let number = number.wrapping_add(1).wrapping_mul(0x9e37_79b9_7f4a_7c15);
-    let number = (number ^ (number >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let number = (number ^ (number >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    number ^ (number >> 31)
 }
 
 /// What the clients do.

@@ -2,18 +2,17 @@
 //! killed.
 
 use std::{
-    env,
-    fs::{self, File},
+    env, fs,
     net::{Ipv4Addr, TcpListener, TcpStream},
-    os::unix::process::CommandExt as _,
     path::{Path, PathBuf},
-    process::{Child, Command, Stdio},
+    process::{Command, Stdio},
     thread,
     time::{Duration, Instant},
 };
 
 use anyhow::{Context as _, bail, ensure};
-use rustix::process::{Pid, Signal, kill_process};
+use quorate_driver::{Child, Log};
+use rustix::process::Signal;
 
 /// Below the ports that the system gives to outgoing connections.
 const PORTS: std::ops::Range<u16> = 12_000..32_000;
@@ -25,7 +24,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(20);
 pub(crate) struct Server {
     pub(crate) child: Child,
     name: String,
-    log: PathBuf,
+    log: Log,
     stop: Signal,
 }
 
@@ -37,14 +36,8 @@ impl Server {
         directory: &Path,
         stop: Signal,
     ) -> anyhow::Result<Self> {
-        let log = directory.join(format!("{name}.log"));
-        command
-            .stdin(Stdio::null())
-            .stderr(File::create(&log)?)
-            // Ctrl-C is for this program only, which then stops the servers.
-            .process_group(0);
-        let child = command
-            .spawn()
+        let log = Log(directory.join(format!("{name}.log")));
+        let child = Child::start(command.stderr(log.append()?))
             .with_context(|| format!("cannot start {name}"))?;
         Ok(Self {
             child,
@@ -62,7 +55,7 @@ impl Server {
     pub(crate) fn await_ready(&mut self, is_ready: impl Fn() -> bool) -> anyhow::Result<()> {
         let deadline = Instant::now() + READY_TIME_MAX;
         while !is_ready() {
-            let ended = self.child.try_wait()?.is_some();
+            let ended = self.child.try_end()?.is_some();
             if ended || Instant::now() > deadline {
                 return Err(self.failed());
             }
@@ -73,27 +66,22 @@ impl Server {
 
     /// The error for a server that does not start, with the end of its log.
     pub(crate) fn failed(&self) -> anyhow::Error {
-        let log = fs::read_to_string(&self.log).unwrap_or_default();
-        let lines: Vec<&str> = log.lines().collect();
-        let tail = lines[lines.len().saturating_sub(8)..].join("\n");
-        anyhow::anyhow!("{} does not start:\n{tail}", self.name)
+        anyhow::anyhow!(
+            "{} does not start:\n{}",
+            self.name,
+            self.log.tail().join("\n")
+        )
     }
 }
 
 impl Drop for Server {
+    /// Gives the server time to stop its own children. Dropping the child then kills a server that still runs.
     fn drop(&mut self) {
-        let pid = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw);
-        // Fails if the server has ended.
-        let _sent = pid.map(|pid| kill_process(pid, self.stop));
         let deadline = Instant::now() + STOP_TIME_MAX;
-        while let Ok(None) = self.child.try_wait() {
-            if Instant::now() > deadline {
-                eprintln!("{} does not stop: killed", self.name);
-                let _ended = self.child.kill();
-                let _status = self.child.wait();
-                return;
+        if matches!(self.child.try_end(), Ok(None)) && self.child.signal(self.stop).is_ok() {
+            while matches!(self.child.try_end(), Ok(None)) && Instant::now() < deadline {
+                thread::sleep(POLL_INTERVAL);
             }
-            thread::sleep(POLL_INTERVAL);
         }
     }
 }

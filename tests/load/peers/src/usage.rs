@@ -8,6 +8,7 @@ use std::{
     time::{Duration, Instant},
 };
 
+use quorate_meter::machine;
 use serde::Serialize;
 
 use crate::{servers::run, zones};
@@ -35,7 +36,7 @@ pub(crate) enum Role {
 type Counts = [u64; 4];
 
 /// What all processes of one role use.
-#[derive(Clone, Copy, Debug, Default, Serialize)]
+#[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Usage {
     pub(crate) processor_us: f64,
     pub(crate) switches: f64,
@@ -98,34 +99,26 @@ pub(crate) fn count_memory(command: &mut Command, directory: &Path) -> anyhow::R
 }
 
 /// The threads of this process and of its descendants, by id. One that ends meanwhile is left out.
-fn threads(directory: &Path) -> BTreeMap<u32, (Role, Counts)> {
-    let numbers = |path: &Path| -> Vec<u64> {
-        let text = fs::read_to_string(path).unwrap_or_default();
-        text.split_whitespace().flat_map(str::parse).collect()
-    };
-    let (mut found, mut processes) = (BTreeMap::new(), vec![u64::from(std::process::id())]);
+fn threads(directory: &Path) -> BTreeMap<i32, (Role, Counts)> {
+    let (mut found, mut processes) = (BTreeMap::new(), vec![std::process::id()]);
     while let Some(pid) = processes.pop() {
-        let process = Path::new("/proc").join(pid.to_string());
         let role = role_of(
             pid,
-            &fs::read_to_string(process.join("cmdline")).unwrap_or_default(),
+            &fs::read_to_string(format!("/proc/{pid}/cmdline")).unwrap_or_default(),
         );
         // They count for the whole process, so only its first thread gets them.
         let mut memory = memory_counts(&directory.join(COUNTS).join(pid.to_string()));
-        for thread in fs::read_dir(process.join("task"))
-            .into_iter()
-            .flatten()
-            .flatten()
-        {
-            processes.extend(numbers(&thread.path().join("children")));
-            let id = thread.file_name().to_string_lossy().parse();
-            if let (Ok(id), &[processor_ns, _waited_ns, switches]) =
-                (id, &numbers(&thread.path().join("schedstat"))[..])
-            {
+        for thread in machine::threads(pid).unwrap_or_default() {
+            let children = fs::read_to_string(thread.path.join("children")).unwrap_or_default();
+            processes.extend(children.split_whitespace().flat_map(str::parse::<u32>));
+            if let Some(used) = thread.schedule() {
                 let [allocations, moved_bytes] = std::mem::take(&mut memory);
                 found.insert(
-                    id,
-                    (role, [processor_ns, switches, allocations, moved_bytes]),
+                    thread.id,
+                    (
+                        role,
+                        [used.sum_exec_runtime, used.pcount, allocations, moved_bytes],
+                    ),
                 );
             }
         }
@@ -133,9 +126,9 @@ fn threads(directory: &Path) -> BTreeMap<u32, (Role, Counts)> {
     found
 }
 
-fn role_of(pid: u64, command_line: &str) -> Role {
+fn role_of(pid: u32, command_line: &str) -> Role {
     let has = |is_it: fn(&str) -> bool| command_line.split('\0').any(is_it);
-    if pid == u64::from(std::process::id()) || has(|word| word == "load") {
+    if pid == std::process::id() || has(|word| word == "load") {
         Role::Client
     } else if has(|word| word == "gateway" || word.ends_with("-front")) {
         Role::Front

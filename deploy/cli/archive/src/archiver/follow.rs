@@ -133,7 +133,8 @@ async fn receive(archiver: &Archiver, inbox: &Inbox, retry: &mut Retry) -> Resul
     let request = FollowLogRequest {
         founding: inbox.cluster.founding.get(),
         positions: inbox
-            .received()
+            .received
+            .lock()
             .collector
             .positions()
             .map(position)
@@ -141,7 +142,7 @@ async fn receive(archiver: &Archiver, inbox: &Inbox, retry: &mut Retry) -> Resul
     };
     let mut messages = open(archiver, request).await?;
     loop {
-        while inbox.received().collector.bytes() >= limits::WAITING_BYTES_MAX {
+        while inbox.received.lock().collector.bytes() >= limits::WAITING_BYTES_MAX {
             env.sleep(limits::CHECK_INTERVAL).await;
         }
         let message = next(&mut messages, archiver).await?;
@@ -149,11 +150,15 @@ async fn receive(archiver: &Archiver, inbox: &Inbox, retry: &mut Retry) -> Resul
             if cluster.founding != inbox.cluster.founding.get() {
                 return Ok(());
             }
-            inbox.received().set_cluster(cluster).map_err(unreadable)?;
+            inbox
+                .received
+                .lock()
+                .set_cluster(cluster)
+                .map_err(unreadable)?;
         }
         if !message.run.is_empty() {
             let run = encoding::decode("log entries", &message.run).map_err(unreadable)?;
-            inbox.received().add(run, env.monotonic());
+            inbox.received.lock().add(run, env.monotonic());
             retry.reset();
         }
     }

@@ -47,7 +47,7 @@ pub(super) async fn prove_all(archiver: &Archiver, inbox: &Inbox) -> ! {
                 failures += 1;
                 // A store that damages every base is not sent one after each proof.
                 if failures.is_power_of_two() {
-                    inbox.received().note_gap();
+                    inbox.received.lock().note_gap();
                 }
             }
         }

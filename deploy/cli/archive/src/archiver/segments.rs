@@ -21,7 +21,7 @@ pub(super) async fn store_all(archiver: &Archiver, inbox: &Inbox) {
         env.sleep(due.saturating_sub(env.monotonic())).await;
         let is_last = archiver.is_ending();
         let (cut, complete_at) = {
-            let mut received = inbox.received();
+            let mut received = inbox.received.lock();
             let is_wanted = idle.is_segment_due(received.has_changes(), due) || is_last;
             let cut = is_wanted.then(|| received.cut()).flatten();
             (cut, received.complete_at())

@@ -10,7 +10,7 @@ use std::{
 use futures_util::{FutureExt as _, StreamExt as _, future::BoxFuture, stream::FuturesUnordered};
 use quorate_backup_format::{DatedFile, Directory, Store, StoreError};
 use quorate_link::Env;
-use tokio::sync::{Semaphore, oneshot};
+use tokio::sync::Semaphore;
 
 use super::pace::Allowance;
 
@@ -80,14 +80,12 @@ impl ThreadedDirectory {
             let permit = Arc::clone(&self.threads).try_acquire_owned();
             let permit =
                 permit.map_err(|_| failed("earlier calls to the file system still hang"))?;
-            let (sender, answer) = oneshot::channel();
             let task = async move {
-                drop(sender.send(call.await));
-                drop(permit);
+                let _permit = permit;
+                call.await
             };
-            let started = self.env.spawn_blocking("archive", task);
-            started.map_err(|error| failed(&error.to_string()))?;
-            answer.await.map_err(|_| failed("its thread has ended"))?
+            let answer = self.env.on_own_thread("archive", task).await;
+            answer.map_err(|error| failed(&error.to_string()))?
         }
         .boxed()
     }

@@ -55,7 +55,7 @@ impl Chain {
 }
 
 pub(crate) fn decode(index: u64, logged: &LoggedBatch) -> Result<Committed, CoreError> {
-    SUPPORTED.check(logged.version)?;
+    SUPPORTED.replayed().check(logged.version)?;
     Ok(Committed {
         index,
         version: logged.version,

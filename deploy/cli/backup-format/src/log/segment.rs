@@ -93,11 +93,7 @@ impl Archive {
     /// # Errors
     /// It is missing or damaged, or is another segment than its name says.
     pub async fn segment(&self, name: SegmentName) -> Result<Segment, BackupError> {
-        let file = name.file();
-        let Some(bytes) = self.store.read(&file).await? else {
-            return Err(BackupError::Missing { file });
-        };
-        self.open_segment(name, &bytes)
+        self.open_segment(name, &self.needed(&name.file()).await?)
     }
 
     pub(crate) fn open_segment(

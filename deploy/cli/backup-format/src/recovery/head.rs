@@ -3,7 +3,7 @@
 use quorate_core::{
     codec,
     keys::{self, StateKind},
-    ledger::ShardFacts,
+    ledger::ShardMeta,
 };
 use quorate_proto::{log::EntryId, merge::Merge, storage::AppliedPoint};
 
@@ -34,7 +34,7 @@ impl Head {
                         head.applied = point.log_id.map(EntryId::from);
                     }
                     Some(StateKind::Facts) => {
-                        let facts = codec::decode::<ShardFacts>(&row.value);
+                        let facts = codec::decode::<ShardMeta>(&row.value);
                         let facts = facts.map_err(|fault| row_error(copy.shard)(fault.into()))?;
                         head.frozen = facts.frozen;
                     }

@@ -216,21 +216,6 @@ fn a_damaged_file_is_written_again_by_the_next_backup() {
 }
 
 #[test]
-fn the_newest_backup_before_a_time_is_found() {
-    let dir = TempDir::new().unwrap();
-    let (archive, cluster) = (archive(dir.path()), cluster(10));
-    for at_ms in [10_000, 20_000, 30_000] {
-        back_up(&archive, &cluster, at_ms);
-    }
-    let found = |at_ms| block_on(archive.backup_at(at_ms));
-    for (at_ms, expected) in [(10_000, 10_000), (29_999, 20_000), (30_001, 30_000)] {
-        assert_eq!(found(at_ms).unwrap().manifest.created_at_ms(), expected);
-    }
-    let error = found(9_999).unwrap_err();
-    assert!(matches!(error, BackupError::NotFound(_)), "{error}");
-}
-
-#[test]
 fn another_key_opens_nothing() {
     let dir = TempDir::new().unwrap();
     let own = archive(dir.path());
@@ -258,7 +243,6 @@ fn foreign_files_are_no_backups_and_hide_no_wrong_key() {
     }
     assert_eq!(block_on(own.list()).unwrap().len(), 1);
     assert_eq!(block_on(own.backup(None)).unwrap(), backup);
-    assert_eq!(block_on(own.backup_at(2_000)).unwrap(), backup);
     let (damaged, _) = back_up(&own, &cluster(10), 2_000);
     fs::write(dir.path().join("backups").join(damaged.name), b"").unwrap();
     let other = Archive::new(Directory::new(dir.path()), &[8; 32]);

@@ -1,18 +1,18 @@
-//! A holder and the corrections of their sales, as text for the help desk. Quantities are exact and have
-//! their units; times are in the program's zone.
+//! A holder as text for the help desk. Quantities are exact and have their units; times are in the program's zone.
 
+use quorate_client::SaleLine;
 use quorate_proto::{
-    admin::{DeniedSale, GetHolderResponse, GrantRefusal, GrantResponse, NextPermit},
+    admin::{DeniedSale, GetHolderResponse, NextPermit},
     program::Program,
     v1::{
-        Decision, DenialDetail, DenialReason, HolderBalance, HolderGrant, Line, LineBalance,
-        ProgramSummary, Purchase, SettleResponse, Standing, VoidRefusal, VoidResponse,
+        Decision, DenialDetail, DenialReason, HolderBalance, HolderGrant, Line, ProgramSummary,
+        Purchase, Standing,
     },
 };
 
 use crate::ui::{
     counter,
-    output::{Painter, Style, facts, table},
+    output::{Painter, Style, facts, table, with_unit},
     show, time,
 };
 
@@ -56,74 +56,6 @@ pub fn holder(
     parts.join("\n\n")
 }
 
-/// The answer to `admin correct`.
-pub fn undone(program: &Program, answer: &VoidResponse, painter: Painter) -> String {
-    let headline = if answer.voided {
-        let given_back = balances(program, &answer.lines, |it| &it.quantity);
-        painter.paint(Style::Good, &format!("UNDONE: {given_back} given back"))
-    } else {
-        let refusal = answer.refusal().text();
-        let advice = match answer.refusal() {
-            VoidRefusal::SaleNotFound => {
-                "; one that awaits confirmation is undone with `quorate admin large-sale reject`"
-            }
-            _ => "",
-        };
-        painter.paint(Style::Bad, &format!("NOT UNDONE: {refusal}{advice}"))
-    };
-    let about = [
-        left_now(program, &answer.lines),
-        ("request", answer.request_id.clone()),
-        ("decided", time::short(answer.decided_at, program.zone())),
-    ];
-    outcome(&headline, answer.repeated_answer, about, painter)
-}
-
-/// The answer to `admin settle`.
-pub fn settled(program: &Program, answer: &SettleResponse, painter: Painter) -> String {
-    let headline = if answer.settled {
-        painter.paint(Style::Good, "SETTLED")
-    } else {
-        let refusal = answer.refusal().text();
-        painter.paint(Style::Bad, &format!("NOT SETTLED: {refusal}"))
-    };
-    let about = [
-        ("sale", balances(program, &answer.lines, |it| &it.quantity)),
-        left_now(program, &answer.lines),
-        ("request", answer.request_id.clone()),
-        ("decided", time::short(answer.decided_at, program.zone())),
-    ];
-    outcome(&headline, answer.repeated_answer, about, painter)
-}
-
-/// The answer to `admin grant`.
-pub fn granted(program: &Program, answer: &GrantResponse, painter: Painter) -> String {
-    let headline = if answer.granted {
-        let given = balances(program, &answer.lines, |it| &it.quantity);
-        painter.paint(Style::Good, &format!("GRANTED: {given} more"))
-    } else {
-        let why = match answer.refusal() {
-            GrantRefusal::ProgramClosed => "no rule allows sales today",
-            GrantRefusal::NotEntitled => {
-                "the holder has no ration of this to raise; check the ID, their class, and whether they are on hold"
-            }
-            GrantRefusal::TooLarge => "it is more than one sale may have; give several grants",
-            GrantRefusal::TooMany => "the holder has too many grants; give them another class",
-            GrantRefusal::WouldLapse => {
-                "it would lapse before the holder's next day; give it on that day"
-            }
-            GrantRefusal::Unspecified => "for a reason that this version does not know",
-        };
-        painter.paint(Style::Bad, &format!("NOT GRANTED: {why}"))
-    };
-    let about = [
-        left_now(program, &answer.lines),
-        ("request", answer.request_id.clone()),
-        ("decided", time::short(answer.decided_at, program.zone())),
-    ];
-    outcome(&headline, answer.repeated_answer, about, painter)
-}
-
 /// "yes", or why not and from when.
 fn may_buy(program: &Program, balance: &HolderBalance, own_site_status: Option<&str>) -> String {
     if balance.decision() == Decision::Granted {
@@ -152,22 +84,6 @@ fn grant(program: &Program, grant: &HolderGrant) -> String {
         "" => text,
         case => format!("{text}, case {case}"),
     }
-}
-
-/// Leaves out the facts that are empty.
-fn outcome<const N: usize>(
-    headline: &str,
-    is_repeated: bool,
-    about: [(&str, String); N],
-    painter: Painter,
-) -> String {
-    let repeated = is_repeated.then(|| painter.paint(Style::Faint, "  (the answer given before)"));
-    let about = facts(about.into_iter().filter(|(_, value)| !value.is_empty()));
-    format!("{headline}{}\n{about}", repeated.unwrap_or_default())
-}
-
-fn left_now(program: &Program, lines: &[LineBalance]) -> (&'static str, String) {
-    ("left now", balances(program, lines, |it| &it.remaining))
 }
 
 /// Such as "large, 5 members, from 2026-06-01, until 2026-12-31, own site S-2".
@@ -233,79 +149,39 @@ fn standing(program: &Program, standing: &Standing) -> String {
         0 => summary.amount_unit(&limit),
         _ => "visits",
     };
-    let allowed = counter::with_unit(&standing.allowed, unit);
+    let allowed = with_unit(&standing.allowed, unit);
     let mut text = format!("{} of {allowed}", standing.remaining);
     if !limit.products.is_empty() {
         text.push_str(&format!(" ({})", limit.products.join(", ")));
     }
-    if let Some(mut last) = standing.window_end {
-        // The end is exclusive.
-        last.seconds -= 1;
-        let [first, last] = [standing.window_start, Some(last)];
-        let [first, last] = [first, last].map(|at| time::day(at, program.zone()));
-        text.push_str(&format!(", {first} to {last}"));
-    }
+    let days = show::days(standing.window_start, standing.window_end, program.zone());
+    text.extend(days.map(|days| format!(", {days}")));
     text
 }
 
 fn purchases(program: &Program, sales: &[Purchase]) -> String {
     let rows = sales.iter().map(|sale| {
+        // The excess is a sum over the lines, so it has a unit only if they share one.
+        let unit_of = |product: &str| program.measure(product.parse().ok()).unit;
+        let is_shared = |unit: &&str| {
+            sale.lines
+                .iter()
+                .all(|it| unit_of(&it.product) == Some(unit))
+        };
+        let unit = unit_of(&sale.product).filter(is_shared).unwrap_or_default();
         [
             time::short(sale.sold_at, program.zone()),
             lines(program, &sale.lines),
             sale.site_code.clone(),
             show::sale_kind(sale.kind()),
             sale.request_id.clone(),
-            remarks(program, sale),
+            show::remarks(sale, program.zone(), unit, |granted| {
+                lines(program, granted)
+            }),
         ]
     });
     let head = ["bought", "goods", "site", "how", "request", "remarks"];
     table(head, &[], rows)
-}
-
-fn remarks(program: &Program, sale: &Purchase) -> String {
-    let in_case = |text: String, case: &str| match case {
-        "" => text,
-        case => format!("{text}, case {case}"),
-    };
-    let named = |what: &str, name: &str| (!name.is_empty()).then(|| format!("{what} ({name})"));
-    let is_open = sale.or_less && sale.settled_at.is_none() && sale.voided_at.is_none();
-    let confirmed = &sale.confirmation_case_number;
-    let remarks = [
-        named("bought by another", &sale.proxy_ground),
-        named("exception", &sale.exception),
-        (sale.over_by > 0).then(|| {
-            // The excess is a sum over the lines, so it has a unit only if they share one.
-            let unit_of = |product: &str| program.measure(product.parse().ok()).unit;
-            let has_one_unit = sale
-                .lines
-                .iter()
-                .all(|it| unit_of(&it.product) == unit_of(&sale.product));
-            let excess = if has_one_unit {
-                with_unit(program, &sale.product, &sale.decimal_over_by)
-            } else {
-                sale.decimal_over_by.clone()
-            };
-            format!("{excess} over the ration")
-        }),
-        (sale.irregularity() != DenialReason::Unspecified)
-            .then(|| why(sale.irregularity(), sale.irregularity_detail()).to_owned()),
-        sale.awaits_confirmation
-            .then(|| "does not count: an operator must confirm it".to_owned()),
-        (!confirmed.is_empty()).then(|| in_case("confirmed".to_owned(), confirmed)),
-        is_open.then(|| "not settled: counts in full".to_owned()),
-        sale.settled_at.map(|_| {
-            let granted = lines(program, &sale.granted_lines);
-            let text = format!("settled from {granted}");
-            in_case(text, &sale.settlement_case_number)
-        }),
-        sale.voided_at.map(|at| {
-            let text = format!("undone {}", time::short(at, program.zone()));
-            in_case(text, &sale.void_case_number)
-        }),
-    ];
-    let remarks: Vec<_> = remarks.into_iter().flatten().collect();
-    remarks.join("; ")
 }
 
 fn denials(program: &Program, denials: &[DeniedSale]) -> String {
@@ -316,7 +192,7 @@ fn denials(program: &Program, denials: &[DeniedSale]) -> String {
         if verdict.reason() == DenialReason::OverLimit
             && verdict.detail() == DenialDetail::Unspecified
         {
-            let left = balances(program, &verdict.lines, |it| &it.remaining);
+            let left = counter::remaining(&program.into(), &verdict.lines);
             why.push_str(&format!("; left: {left}"));
         }
         [
@@ -346,27 +222,5 @@ fn why(reason: DenialReason, detail: DenialDetail) -> &'static str {
 }
 
 fn lines(program: &Program, lines: &[Line]) -> String {
-    goods(program, lines.iter().map(|it| (&it.product, &it.quantity)))
-}
-
-fn balances(
-    program: &Program,
-    lines: &[LineBalance],
-    quantity: impl Fn(&LineBalance) -> &String,
-) -> String {
-    goods(program, lines.iter().map(|it| (&it.product, quantity(it))))
-}
-
-/// Such as "rice 2.5 kg, sugar 1 kg", for pairs of a product and a quantity.
-fn goods<'a>(program: &Program, lines: impl Iterator<Item = (&'a String, &'a String)>) -> String {
-    let texts = lines
-        .map(|(product, quantity)| format!("{product} {}", with_unit(program, product, quantity)));
-    texts.collect::<Vec<_>>().join(", ")
-}
-
-fn with_unit(program: &Program, product: &str, quantity: &str) -> String {
-    match program.measure(product.parse().ok()).unit {
-        Some(unit) => format!("{quantity} {unit}"),
-        None => quantity.to_owned(),
-    }
+    counter::goods(&program.into(), &SaleLine::of_messages(lines))
 }

@@ -1,18 +1,20 @@
-//! Answers with lines, as text for clerks. Quantities are exact and have their units, and a denial names the limit
-//! that decided it.
+//! Answers as text for clerks: the decision first, then the reason, then the details. Quantities are exact and have their units, and a
+//! denial names the limit that decided it.
 
 use jiff::tz::TimeZone;
+use prost_types::Timestamp;
 use quorate_client::SaleLine;
 use quorate_proto::{
+    admin::{GrantRefusal, GrantResponse},
     quantity::Amount,
     v1::{
-        DenialDetail, DenialReason, LineBalance, Period, ProgramSummary, RecordResponse,
-        SettleResponse, Standing, Verdict, VoidResponse,
+        DenialDetail, DenialReason, LineBalance, LogPosition, Period, ProgramSummary,
+        RecordResponse, SettleResponse, Standing, Verdict, VoidResponse,
     },
 };
 
 use crate::ui::{
-    output::{Painter, Style, facts},
+    output::{Painter, Style, facts, with_unit},
     show::{self, Facts},
     time,
 };
@@ -29,56 +31,53 @@ pub struct Counter<'a> {
 }
 
 impl Counter<'_> {
-    /// The answer to a check.
-    pub fn check(self, verdict: &Verdict, about: Facts) -> String {
+    /// The answer to a check of the `asked` lines.
+    pub fn check(self, verdict: &Verdict, asked: &[SaleLine], about: Facts) -> String {
+        let verdict = self.with_standings(verdict.clone(), asked);
         let granted = format!("YES: {} may be sold now", self.quantities(&verdict.lines));
-        self.with_details(self.headline(verdict, &granted), about, verdict)
+        self.with_details(self.headline(&verdict, &granted), about, &verdict)
     }
 
-    /// The answer to a sale. `or_less`: the order accepts less than it asks for.
-    pub fn sale(self, answer: &RecordResponse, or_less: bool, mut about: Facts) -> String {
-        let verdict = show::still_true(answer);
+    /// The answer to a sale of the `asked` lines. `or_less`: the order accepts less than it asks for.
+    pub fn sale(
+        self,
+        answer: &RecordResponse,
+        asked: &[SaleLine],
+        or_less: bool,
+        mut about: Facts,
+    ) -> String {
+        let verdict = self.with_standings(still_true(answer), asked);
         let up_to = if or_less { "up to " } else { "" };
         let granted = format!(
             "GRANTED: {up_to}{}, recorded",
             self.quantities(&verdict.lines)
         );
-        let handed_over = goods(self.program, &SaleLine::of_messages(&answer.settled_lines));
-        let headline = show::ended_since(answer, &handed_over, self.zone, self.painter);
-        let headline = headline.unwrap_or_else(|| self.headline(&verdict, &granted));
+        let headline = self
+            .ended_since(answer)
+            .unwrap_or_else(|| self.headline(&verdict, &granted));
         about.push(("request", answer.request_id.clone()));
         if or_less && answer.is_granted() {
-            about.push(how_to_settle(
-                self.program,
-                &answer.request_id,
-                &SaleLine::of_answer(&verdict.lines),
-            ));
+            let lines = SaleLine::of_answer(&verdict.lines);
+            about.push(how_to_settle(self.program, &answer.request_id, &lines));
         }
-        self.with_details(
-            self.marked(headline, answer.repeated_answer),
-            about,
-            &verdict,
-        )
+        let headline = marked(headline, answer.repeated_answer, self.painter);
+        self.with_details(headline, about, &verdict)
     }
 
     /// The answer to a void.
     pub fn void(self, answer: &VoidResponse, mut about: Facts) -> String {
+        let lines = given_back(answer);
         let headline = if answer.voided {
-            let text = format!("UNDONE: {} given back", self.quantities(&answer.lines));
+            let text = format!("UNDONE: {} given back", self.quantities(&lines));
             self.painter.paint(Style::Good, &text)
         } else {
             let text = format!("NOT UNDONE: {}", answer.refusal().text());
             self.painter.paint(Style::Bad, &text)
         };
-        about.extend(self.left_now(&answer.lines));
+        about.extend(self.left_now(&lines));
         about.push(("request", answer.request_id.clone()));
-        about.push(("decided", time::short(answer.decided_at, self.zone)));
-        about.push(("position", show::position(answer.position)));
-        format!(
-            "{}\n{}",
-            self.marked(headline, answer.repeated_answer),
-            facts(about)
-        )
+        let about = self.decided(about, answer.decided_at, answer.position);
+        marked(headline, answer.repeated_answer, self.painter) + &about
     }
 
     /// The answer to a settlement.
@@ -94,13 +93,84 @@ impl Counter<'_> {
         };
         about.extend(self.left_now(&answer.lines));
         about.push(("request", answer.request_id.clone()));
+        let about = self.decided(about, answer.decided_at, answer.position);
+        marked(headline, answer.repeated_answer, self.painter) + &about
+    }
+
+    /// The answer to a grant.
+    pub fn grant(self, answer: &GrantResponse) -> String {
+        let headline = if answer.granted {
+            let text = format!("GRANTED: {} more", self.quantities(&answer.lines));
+            self.painter.paint(Style::Good, &text)
+        } else {
+            let text = format!("NOT GRANTED: {}", why_not_granted(answer.refusal()));
+            self.painter.paint(Style::Bad, &text)
+        };
+        let mut about = Vec::from_iter(self.left_now(&answer.lines));
+        about.push(("request", answer.request_id.clone()));
         about.push(("decided", time::short(answer.decided_at, self.zone)));
-        about.push(("position", show::position(answer.position)));
-        format!(
-            "{}\n{}",
-            self.marked(headline, answer.repeated_answer),
-            facts(about)
-        )
+        let headline = marked(headline, answer.repeated_answer, self.painter);
+        format!("{headline}\n{}", facts(about))
+    }
+
+    /// Converts the `remaining` and the `limit` of a verdict in the older form into a line and a standing.
+    fn with_standings(self, mut verdict: Verdict, asked: &[SaleLine]) -> Verdict {
+        if self.program.takes_lines() || !verdict.lines.is_empty() {
+            return verdict;
+        }
+        let lines = SaleLine::to_messages(asked)
+            .into_iter()
+            .map(|line| LineBalance {
+                product: line.product,
+                quantity: line.quantity,
+                remaining: verdict.remaining.to_string(),
+            });
+        verdict.lines = lines.collect();
+        // Without a window there is no ration, as in a closed program.
+        verdict
+            .standings
+            .extend(verdict.window_end.map(|end| Standing {
+                limit: None,
+                allowed: verdict.limit.to_string(),
+                remaining: verdict.remaining.to_string(),
+                window_start: verdict.window_start,
+                window_end: Some(end),
+                tightest: true,
+            }));
+        verdict
+    }
+
+    /// The headline of a sale that was settled or undone after it was granted.
+    fn ended_since(self, answer: &RecordResponse) -> Option<String> {
+        let text = if answer.is_settled() {
+            let settled = time::short(answer.settled_at, self.zone);
+            let lines = goods(self.program, &SaleLine::of_messages(&answer.settled_lines));
+            format!(
+                "SETTLED BEFORE: this sale was settled at {settled} with {lines}; hand over no more goods"
+            )
+        } else {
+            let undone = time::short(answer.undone_at?, self.zone);
+            format!("UNDONE: this sale was undone at {undone}; hand over no goods")
+        };
+        Some(self.painter.paint(Style::Bad, &text))
+    }
+
+    /// The details below a headline, which end with the time and the position of the decision.
+    fn decided(
+        self,
+        mut details: Facts,
+        at: Option<Timestamp>,
+        position: Option<LogPosition>,
+    ) -> String {
+        let position = position.unwrap_or_default();
+        let (shard, term) = (position.shard, position.term);
+        let (entry, answer) = (position.log_index, position.ordinal);
+        let position = format!("shard {shard}, term {term}, entry {entry}, answer {answer}");
+        details.extend([
+            ("decided", time::short(at, self.zone)),
+            ("position", position),
+        ]);
+        format!("\n{}", facts(details))
     }
 
     fn headline(self, verdict: &Verdict, granted: &str) -> String {
@@ -190,7 +260,18 @@ impl Counter<'_> {
                 format!("{}; {}", self.standing(standing), days.unwrap_or_default()),
             ));
         }
-        show::ending_with_decision(headline, details, verdict, self.zone, self.painter)
+        if !verdict.rule_version.is_empty() {
+            details.push(("rule", verdict.rule_version.clone()));
+        }
+        let notes = show::warnings(&verdict.warnings, self.painter);
+        let text = headline + &notes + &self.decided(details, verdict.decided_at, verdict.position);
+        if verdict.purchases.is_empty() {
+            return text;
+        }
+        format!(
+            "{text}\n\n{}",
+            show::purchases(&verdict.purchases, self.zone)
+        )
     }
 
     /// Such as "2.5 left of 15 kg (rice, wheat) a month".
@@ -206,29 +287,17 @@ impl Counter<'_> {
         } else {
             format!(" ({})", limit.products.join(", "))
         };
-        format!(
-            "{} left of {allowed}{of} {}",
-            standing.remaining,
-            per(&limit.per.unwrap_or_default())
-        )
+        let per = limit.per.map(|period| format!(" {}", per(&period)));
+        let (left, per) = (&standing.remaining, per.unwrap_or_default());
+        format!("{left} left of {allowed}{of}{per}")
     }
 
     fn left_now(self, lines: &[LineBalance]) -> Option<(&'static str, String)> {
-        let left = lines
-            .iter()
-            .map(|it| quantity(self.program, &it.product, &it.remaining));
-        (!lines.is_empty()).then(|| ("left now", left.collect::<Vec<_>>().join(", ")))
+        (!lines.is_empty()).then(|| ("left now", remaining(self.program, lines)))
     }
 
     fn quantities(self, lines: &[LineBalance]) -> String {
         goods(self.program, &SaleLine::of_answer(lines))
-    }
-
-    fn marked(self, headline: String, is_repeated: bool) -> String {
-        if is_repeated {
-            return headline + &show::repeated(self.painter);
-        }
-        headline
     }
 }
 
@@ -237,6 +306,12 @@ pub fn goods(program: &ProgramSummary, lines: &[SaleLine]) -> String {
     let lines = SaleLine::to_messages(lines).into_iter();
     let texts = lines.map(|line| quantity(program, &line.product, &line.quantity));
     texts.collect::<Vec<_>>().join(", ")
+}
+
+/// What is left of each line, in the words of [`goods`].
+pub(super) fn remaining(program: &ProgramSummary, lines: &[LineBalance]) -> String {
+    let text = |line: &LineBalance| quantity(program, &line.product, &line.remaining);
+    lines.iter().map(text).collect::<Vec<_>>().join(", ")
 }
 
 /// The next step after a sale with `--or-less`.
@@ -254,16 +329,62 @@ pub fn how_to_settle(
     ("to settle it", command)
 }
 
-/// An empty unit is left out.
-pub fn with_unit(quantity: &str, unit: &str) -> String {
-    format!("{quantity} {unit}").trim_end().to_owned()
+/// What a void has given back. An answer in the older form has a whole quantity instead of lines, and names no product.
+fn given_back(answer: &VoidResponse) -> Vec<LineBalance> {
+    if !answer.voided || !answer.lines.is_empty() {
+        return answer.lines.clone();
+    }
+    vec![LineBalance {
+        product: String::new(),
+        quantity: answer.quantity.to_string(),
+        remaining: answer.remaining.to_string(),
+    }]
 }
 
+fn marked(headline: String, is_repeated: bool, painter: Painter) -> String {
+    if is_repeated {
+        return headline + &painter.paint(Style::Faint, "  (the answer given before)");
+    }
+    headline
+}
+
+/// The verdict of a sale, without the balance and the purchases if a settlement or a void has changed them since.
+fn still_true(answer: &RecordResponse) -> Verdict {
+    let verdict = answer.verdict.clone().unwrap_or_default();
+    if !answer.is_settled() && answer.undone_at.is_none() {
+        return verdict;
+    }
+    Verdict {
+        rule_version: verdict.rule_version,
+        decided_at: verdict.decided_at,
+        position: verdict.position,
+        ..Verdict::default()
+    }
+}
+
+/// Such as "2.5 kg rice". A product without a unit is counted in "units", and needs no name if it is the program's only one.
 fn quantity(program: &ProgramSummary, product: &str, quantity: &str) -> String {
-    let mut products = program.products.iter();
-    match products.find(|it| product.is_empty() || it.id == product) {
-        Some(found) => format!("{} {}", with_unit(quantity, &found.unit), found.id),
-        None => format!("{quantity} {product}"),
+    let units = if quantity == "1" { "unit" } else { "units" };
+    match program.products.iter().find(|listed| listed.id == product) {
+        Some(found) if !found.unit.is_empty() => format!("{quantity} {} {product}", found.unit),
+        Some(_) if program.products.len() == 1 => format!("{quantity} {units}"),
+        _ if product.is_empty() => format!("{quantity} {units}"),
+        _ => format!("{quantity} {units} of {product}"),
+    }
+}
+
+const fn why_not_granted(refusal: GrantRefusal) -> &'static str {
+    match refusal {
+        GrantRefusal::ProgramClosed => "no rule allows sales today",
+        GrantRefusal::NotEntitled => {
+            "the holder has no ration of this to raise; check the ID, their class, and whether they are on hold"
+        }
+        GrantRefusal::TooLarge => "it is more than one sale may have; give several grants",
+        GrantRefusal::TooMany => "the holder has too many grants; give them another class",
+        GrantRefusal::WouldLapse => {
+            "it would lapse before the holder's next day; give it on that day"
+        }
+        GrantRefusal::Unspecified => "for a reason that this version does not know",
     }
 }
 
@@ -280,124 +401,133 @@ fn per(period: &Period) -> String {
 
 #[cfg(test)]
 mod tests {
-    use quorate_proto::v1::{Decision, Limit, ProductSummary};
+    #![allow(clippy::unwrap_used, reason = "tests")]
+    use serde_json::{Value, json};
 
     use super::*;
-    use crate::ui::output::{Format, Output};
+    use crate::ui::json::message;
+
+    fn shown(program: Value, show: impl FnOnce(Counter<'_>) -> String) -> String {
+        show(Counter {
+            program: &message(program).unwrap(),
+            zone: &TimeZone::get("Asia/Seoul").unwrap(),
+            painter: Painter::default(),
+        })
+    }
+
+    /// A check of one mask, if the verdict has no lines of its own.
+    fn check(program: Value, verdict: Value) -> String {
+        let (verdict, asked) = (message(verdict).unwrap(), SaleLine::parse("mask", "1"));
+        shown(program, |counter| {
+            counter.check(&verdict, asked.as_slice(), Vec::new())
+        })
+    }
+
+    #[test]
+    fn a_denial_in_the_older_form_names_the_reason_and_the_next_sale() {
+        let denied = json!({
+            "decision": "DECISION_DENIED", "reason": "DENIAL_REASON_OVER_LIMIT", "limit": 2, "rule_version": "2020-03-09",
+            "next_eligible_time": "2020-03-15T15:00:00Z", "window_start": "2020-03-08T15:00:00Z", "window_end": "2020-03-15T15:00:00Z",
+            "decided_at": "2020-03-11T00:00:00Z", "position": {"shard": 3, "term": 1, "log_index": 42},
+            "warnings": ["WARNING_ID_CHECKSUM_MISMATCH"],
+        });
+        let expected = "\
+DENIED: more than this person may still take: 0 left of 2
+note: the ID's check digit does not match: read the card again
+  next sale  Monday 16 March 2020, 00:00 (Asia/Seoul)
+  left now   0 units
+  limit      0 left of 2; Mon 9 Mar 2020 to Sun 15 Mar 2020
+  rule       2020-03-09
+  decided    Wed 11 Mar 2020 09:00:00
+  position   shard 3, term 1, entry 42, answer 0";
+        let program = json!({"products": [{"id": "mask"}]});
+        assert_eq!(check(program, denied), expected);
+    }
+
+    #[test]
+    fn a_closed_program_shows_no_ration_and_no_empty_rule() {
+        let closed =
+            json!({"decision": "DECISION_DENIED", "reason": "DENIAL_REASON_PROGRAM_CLOSED"});
+        let text = check(json!({}), closed);
+        let labels = text
+            .lines()
+            .filter_map(|line| line.split_whitespace().next());
+        assert!(labels.eq(["DENIED:", "decided", "position"]), "{text}");
+    }
+
+    #[test]
+    fn a_sale_that_was_undone_since_says_to_hand_over_no_goods() {
+        let undone = json!({"verdict": {"decision": "DECISION_GRANTED"}, "undone_at": "2020-03-11T01:00:00Z"});
+        let answer = message(undone).unwrap();
+        let text = shown(json!({}), |counter| {
+            counter.sale(&answer, &[], false, Vec::new())
+        });
+        let headline =
+            "UNDONE: this sale was undone at Wed 11 Mar 2020 10:00:00; hand over no goods";
+        assert!(text.starts_with(headline), "{text}");
+        assert!(!text.contains("GRANTED"), "{text}");
+    }
+
+    #[test]
+    fn a_void_in_the_older_form_guesses_no_product() {
+        let answer = message(json!({"voided": true, "quantity": 2, "remaining": 1})).unwrap();
+        let program = json!({"products": [{"id": "kf-80"}, {"id": "kf-94"}]});
+        let text = shown(program, |counter| counter.void(&answer, Vec::new()));
+        let expected = "UNDONE: 2 units given back\n  left now  1 unit\n";
+        assert!(text.starts_with(expected), "{text}");
+    }
+
+    #[test]
+    fn a_product_without_a_unit_is_named_only_beside_others() {
+        let (bread, rice) = (json!({"id": "bread"}), json!({"id": "rice", "unit": "kg"}));
+        for (products, product, count, expected) in [
+            (json!([bread]), "bread", "1", "1 unit"),
+            (json!([bread, rice]), "bread", "2", "2 units of bread"),
+            (json!([bread, rice]), "rice", "2", "2 kg rice"),
+            (json!([]), "bread", "2", "2 units of bread"),
+        ] {
+            let program = message(json!({ "products": products })).unwrap();
+            assert_eq!(quantity(&program, product, count), expected);
+        }
+    }
 
     #[test]
     fn an_amount_is_not_shown_in_the_unit_of_a_weighted_product() {
-        let product = |id: &str, unit: &str, weight: &str| ProductSummary {
-            id: id.to_owned(),
-            unit: unit.to_owned(),
-            weight: weight.to_owned(),
-            ..ProductSummary::default()
-        };
-        let program = ProgramSummary {
-            unit: "L".to_owned(),
-            products: vec![product("oil", "bottle", "0.5"), product("sugar", "kg", "1")],
-            ..ProgramSummary::default()
-        };
-        let counter = Counter {
-            program: &program,
-            zone: &TimeZone::UTC,
-            painter: Output::new(Format::Table, true).painter(),
-        };
+        let program = json!({"unit": "L", "products": [{"id": "oil", "unit": "bottle", "weight": "0.5"}, {"id": "sugar", "unit": "kg", "weight": "1"}]});
         for (products, unit) in [(&["oil"][..], "L"), (&["sugar"], "kg"), (&[], "L")] {
-            let text = counter.standing(&Standing {
-                limit: Some(Limit {
-                    products: products.iter().map(ToString::to_string).collect(),
-                    ..Limit::default()
-                }),
-                allowed: "4".to_owned(),
-                remaining: "0.5".to_owned(),
-                ..Standing::default()
-            });
-            assert!(
-                text.starts_with(&format!("0.5 left of 4 {unit} ")),
-                "{text}"
-            );
+            let standing = json!({"limit": {"products": products, "per": {"days": 1}}, "allowed": "4", "remaining": "0.5"});
+            let standing = message(standing).unwrap();
+            let text = shown(program.clone(), |counter| counter.standing(&standing));
+            let expected = format!("0.5 left of 4 {unit} ");
+            assert!(text.starts_with(&expected), "{text}");
         }
     }
 
     #[test]
     fn the_next_sale_after_a_grant_names_its_product() {
-        let verdict = Verdict {
-            decision: Decision::Granted.into(),
-            next_eligible_time: Some(quorate_proto::time::timestamp(0)),
-            lines: vec![LineBalance {
-                product: "flour".to_owned(),
-                ..LineBalance::default()
-            }],
-            ..Verdict::default()
-        };
-        for (products, is_named) in [(1, false), (2, true)] {
-            let program = ProgramSummary {
-                products: vec![ProductSummary::default(); products],
-                ..ProgramSummary::default()
-            };
-            let counter = Counter {
-                program: &program,
-                zone: &TimeZone::UTC,
-                painter: Output::new(Format::Table, true).painter(),
-            };
-            let text = counter.check(&verdict, Vec::new());
+        let granted = json!({"decision": "DECISION_GRANTED", "next_eligible_time": "2020-03-15T15:00:00Z", "lines": [{"product": "flour"}]});
+        for (products, is_named) in [(json!([{}]), false), (json!([{}, {}]), true)] {
+            let text = check(json!({ "products": products }), granted.clone());
             assert_eq!(text.contains(", for flour\n"), is_named, "{text}");
         }
     }
 
     #[test]
     fn a_denied_basket_names_the_limit_that_it_exceeds() {
-        let product = |id: &str| ProductSummary {
-            id: id.to_owned(),
-            unit: "kg".to_owned(),
-            weight: "1".to_owned(),
-            ..ProductSummary::default()
-        };
-        let program = ProgramSummary {
-            unit: "kg".to_owned(),
-            products: vec![product("rice"), product("sugar")],
-            ..ProgramSummary::default()
-        };
-        let standing = |product: &str, allowed: &str, remaining: &str| Standing {
-            limit: Some(Limit {
-                products: vec![product.to_owned()],
-                per: Some(Period {
-                    months: 1,
-                    ..Period::default()
-                }),
-                ..Limit::default()
-            }),
-            allowed: allowed.to_owned(),
-            remaining: remaining.to_owned(),
-            tightest: product == "rice",
-            ..Standing::default()
-        };
-        let line = |product: &str, quantity: &str, remaining: &str| LineBalance {
-            product: product.to_owned(),
-            quantity: quantity.to_owned(),
-            remaining: remaining.to_owned(),
-        };
-        let verdict = Verdict {
-            decision: Decision::Denied.into(),
-            reason: DenialReason::OverLimit.into(),
-            lines: vec![line("rice", "5", "35"), line("sugar", "0.5", "0.25")],
-            standings: vec![standing("rice", "35", "35"), standing("sugar", "1", "0.25")],
-            ..Verdict::default()
-        };
-        let (zone, painter) = (&TimeZone::UTC, Output::new(Format::Table, true).painter());
-        let text = Counter {
-            program: &program,
-            zone,
-            painter,
-        }
-        .check(&verdict, Vec::new());
+        let products = ["rice", "sugar"].map(|id| json!({"id": id, "unit": "kg", "weight": "1"}));
+        let denied = json!({
+            "decision": "DECISION_DENIED", "reason": "DENIAL_REASON_OVER_LIMIT",
+            "lines": [{"product": "rice", "quantity": "5", "remaining": "35"}, {"product": "sugar", "quantity": "0.5", "remaining": "0.25"}],
+            "standings": [
+                {"limit": {"products": ["rice"], "per": {"months": 1}}, "allowed": "35", "remaining": "35", "tightest": true},
+                {"limit": {"products": ["sugar"], "per": {"months": 1}}, "allowed": "1", "remaining": "0.25"},
+            ],
+        });
+        let text = check(json!({"unit": "kg", "products": products}), denied);
         let headline =
             "DENIED: more than this person may still take: 0.25 left of 1 kg (sugar) a month\n";
         assert!(text.starts_with(headline), "{text}");
-        assert!(
-            text.contains("left now  35 kg rice, 0.25 kg sugar\n"),
-            "{text}"
-        );
+        let left = "left now  35 kg rice, 0.25 kg sugar\n";
+        assert!(text.contains(left), "{text}");
     }
 }

@@ -5,6 +5,7 @@ use std::sync::LazyLock;
 
 use prost::Name;
 use prost_reflect::{DescriptorPool, DynamicMessage, SerializeOptions};
+use quorate_client::SaleLine;
 use serde_json::Value;
 
 static DESCRIPTORS: LazyLock<DescriptorPool> = LazyLock::new(|| {
@@ -30,6 +31,11 @@ pub fn value<M: Name>(message: &M) -> Value {
     dynamic(message)
         .serialize_with_options(serde_json::value::Serializer, &OPTIONS)
         .expect("every message can be written as JSON")
+}
+
+/// The lines of a sale, as the contract has them.
+pub fn lines(lines: &[SaleLine]) -> Value {
+    SaleLine::to_messages(lines).iter().map(value).collect()
 }
 
 /// The message that a JSON value describes.

@@ -7,7 +7,11 @@ use indicatif::HumanCount;
 use prost::Name;
 use serde::Serialize;
 
-use crate::{exit::Failure, streams, ui::json};
+use crate::{
+    exit::{Exit, Failure},
+    streams,
+    ui::json,
+};
 
 /// The value of `--output`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
@@ -78,6 +82,15 @@ impl Output {
             }
             Format::Table => self.write(&render(self.painter())),
         }
+    }
+
+    /// Ends a command that has succeeded with [`Self::print`].
+    pub fn show(
+        self,
+        value: &impl Serialize,
+        render: impl FnOnce(Painter) -> String,
+    ) -> Result<Exit, Failure> {
+        self.print(value, render).map(|()| Exit::Ok)
     }
 
     /// Prints a failure to stderr.
@@ -163,6 +176,17 @@ pub fn table<const N: usize>(
     table.trim_fmt()
 }
 
+/// A further table after an empty line; nothing if it has no rows.
+pub fn further_table<const N: usize>(
+    head: [&str; N],
+    rows: impl ExactSizeIterator<Item = [String; N]>,
+) -> String {
+    if rows.len() == 0 {
+        return String::new();
+    }
+    format!("\n\n{}", table(head, &[], rows))
+}
+
 /// One line for each label and value.
 pub fn facts<'a>(facts: impl IntoIterator<Item = (&'a str, String)>) -> String {
     let facts: Vec<_> = facts.into_iter().collect();
@@ -180,6 +204,11 @@ pub fn facts<'a>(facts: impl IntoIterator<Item = (&'a str, String)>) -> String {
 /// Groups digits: 12,345,678.
 pub fn thousands(number: u64) -> String {
     HumanCount(number).to_string()
+}
+
+/// An empty unit is left out.
+pub fn with_unit(quantity: &str, unit: &str) -> String {
+    format!("{quantity} {unit}").trim_end().to_owned()
 }
 
 /// A count with a noun whose plural ends in "s": "1 row", "1,200 rows".

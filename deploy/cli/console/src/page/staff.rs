@@ -82,7 +82,8 @@ pub struct Begun {
 }
 
 /// Why a person is not signed in. The page has a text for each, and the details are in the log.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display)]
+#[strum(serialize_all = "camelCase")]
 pub enum Refusal {
     /// The provider does not answer.
     Unreachable,
@@ -96,19 +97,6 @@ pub enum Refusal {
     Remembered,
     /// There are too many sessions.
     Full,
-}
-
-impl Refusal {
-    const fn name(self) -> &'static str {
-        match self {
-            Self::Unreachable => "unreachable",
-            Self::Stale => "stale",
-            Self::Failed => "failed",
-            Self::NoRole => "noRole",
-            Self::Remembered => "remembered",
-            Self::Full => "full",
-        }
-    }
 }
 
 /// How browsers reach the console.
@@ -162,7 +150,7 @@ impl StaffConsole {
         let listener = Listener::new(listener, proxies, env.clone());
         let most = limits::STAFF_CONNECTIONS_MAX;
         let options = http1::Options::new(most, front.handshake);
-        http1::serve_with(handler, listener, options, env, shutdown).await;
+        http1::serve(handler, listener, options, env, shutdown).await;
     }
 }
 
@@ -266,7 +254,7 @@ fn redirect(address: &str) -> Answer {
 }
 
 fn refused(refusal: Refusal) -> Answer {
-    redirect(&format!("/?refused={}", refusal.name()))
+    redirect(&format!("/?refused={refusal}"))
 }
 
 /// A cookie that ends with the browser.

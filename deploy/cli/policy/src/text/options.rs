@@ -9,7 +9,7 @@ use quorate_proto::{
     quantity::{Amount, Decimals},
 };
 
-use super::{Fact, allow::with_unit, fact};
+use super::{Fact, allow::with_unit, fact, joined};
 
 /// Empty if the program has none of these parts.
 pub(super) fn facts(program: &Program) -> Vec<Fact> {
@@ -19,7 +19,7 @@ pub(super) fn facts(program: &Program) -> Vec<Fact> {
         CardUse::Required => "required: a typed ID is denied",
         CardUse::Optional => "optional: a typed ID is accepted too",
     });
-    let classes: Vec<_> = program.classes().iter().map(|it| it.as_str()).collect();
+
     let exceptions = program.exceptions().iter().map(|it| {
         let effect = if it.lifts_limits {
             "lifts the limits"
@@ -30,8 +30,8 @@ pub(super) fn facts(program: &Program) -> Vec<Fact> {
     });
     facts.extend([
         fact("cards", cards),
-        fact("classes", classes.join(", ")),
-        fact("exceptions", exceptions.collect::<Vec<_>>().join(", ")),
+        fact("classes", joined(program.classes())),
+        fact("exceptions", joined(exceptions)),
         fact("unit", program.unit().unwrap_or_default()),
     ]);
     for id in program.product_ids() {
@@ -41,7 +41,7 @@ pub(super) fn facts(program: &Program) -> Vec<Fact> {
     let languages = program.languages().iter().map(|it| it.language.as_str());
     facts.extend([
         fact("icon", program.icon().unwrap_or_default()),
-        fact("languages", languages.collect::<Vec<_>>().join(", ")),
+        fact("languages", joined(languages)),
     ]);
     facts.extend(program.languages().iter().flat_map(names));
     facts.retain(|(_, value)| !value.is_empty());
@@ -117,7 +117,7 @@ fn names(names: &Names) -> Vec<Fact> {
     ];
     let lists = kinds.map(|(kind, by_id)| {
         let pairs = by_id.iter().map(|(id, name)| format!("{id} ({name})"));
-        fact(label(kind), pairs.collect::<Vec<_>>().join(", "))
+        fact(label(kind), joined(pairs))
     });
     let program = fact(label("name"), &names.program);
     std::iter::once(program).chain(lists).collect()

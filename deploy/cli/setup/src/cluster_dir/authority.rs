@@ -139,6 +139,38 @@ impl<'a> Issuer<'a> {
         self.issued.push(certificate);
         Ok(())
     }
+
+    /// Adds an operator's own directory to `tree`, and returns its path. The context is otherwise like `template`.
+    pub(crate) fn add_operator(
+        &mut self,
+        operator: Operator,
+        template: &ContextFile,
+        tree: &mut Tree,
+    ) -> Result<PathBuf, Failure> {
+        let (home, mut files) = (Path::new(OPERATORS).join(&operator.name), Tree::default());
+        let subject = Subject::Role(Role::Operator(operator));
+        self.issue_to(&subject, &mut files)?;
+        subject.add_context(template, &mut files);
+        tree.add_tree(&home, files);
+        Ok(home)
+    }
+
+    /// Completes a new cluster's directory with its authority, its first operator, and the record of all certificates.
+    pub(crate) fn finish(
+        mut self,
+        first: Operator,
+        template: &ContextFile,
+        tree: &mut Tree,
+    ) -> Result<(), Failure> {
+        tree.add(TRUST_FILE, self.authority.cert_pem());
+        tree.add(KEY_FILE, self.authority.key_pem());
+        let entry = operator_entry(&self.add_operator(first, template, tree)?);
+        tree.add(CONTEXT_FILE, context_of(entry, TRUST_FILE, template));
+        for certificate in self.issued {
+            tree.add(record_path(&certificate), certificate.pem());
+        }
+        Ok(())
+    }
 }
 
 /// Parses a certificate that was just made.
@@ -146,37 +178,14 @@ pub(crate) fn parse_new(pem: &str) -> Certificate {
     Certificate::from_pem(pem.as_bytes()).expect("the authority writes valid certificates")
 }
 
-/// Adds the context of the operator whose certificate is in `files`. The other keys are those of `template`.
-pub(crate) fn add_operator_context(template: &ContextFile, files: &mut Tree) {
-    let context = ContextFile {
-        ca: TRUST_COPY.into(),
+/// The text of a context with this certificate and this file of authorities, and otherwise like `template`.
+pub(crate) fn context_of(entry: OperatorEntry, ca: &str, template: &ContextFile) -> String {
+    context_text(&ContextFile {
+        ca: ca.into(),
         terminal: None,
-        operator: Some(operator_entry(Path::new(""))),
+        operator: Some(entry),
         ..template.clone()
-    };
-    files.add(CONTEXT_FILE, context_text(&context));
-}
-
-/// Issues the certificate of a new directory's first operator, and adds their own context and that of the directory.
-pub(crate) fn add_first_operator(
-    operator: Operator,
-    template: &ContextFile,
-    issuer: &mut Issuer<'_>,
-    tree: &mut Tree,
-) -> Result<(), Failure> {
-    let home = Path::new(OPERATORS).join(&operator.name);
-    let mut files = Tree::default();
-    issuer.issue(&Role::Operator(operator), &mut files)?;
-    add_operator_context(template, &mut files);
-    tree.add_tree(&home, files);
-    let first = ContextFile {
-        ca: TRUST_FILE.into(),
-        terminal: None,
-        operator: Some(operator_entry(&home)),
-        ..template.clone()
-    };
-    tree.add(CONTEXT_FILE, context_text(&first));
-    Ok(())
+    })
 }
 
 /// The files of an operator in `directory`.
@@ -208,11 +217,15 @@ pub(crate) fn read(path: &Path) -> Result<Certificate, Failure> {
     Ok(read_all(path)?.remove(0))
 }
 
+/// The authorities, revocation lists and history in a file.
+pub(crate) fn read_trust(path: &Path) -> Result<Trust, Failure> {
+    Trust::from_pem(&keys::read(path)?)
+        .map_err(|error| Failure::usage(format!("{}: {error}", path.display())))
+}
+
 impl ClusterDir {
     pub(crate) fn trust(&self) -> Result<Trust, Failure> {
-        let path = self.path(TRUST_FILE);
-        Trust::from_pem(&keys::read(&path)?)
-            .map_err(|error| Failure::usage(format!("{}: {error}", path.display())))
+        read_trust(&self.path(TRUST_FILE))
     }
 
     /// The [`TRUST_COPY`] for one of its [holders](Self::holders), if `trusted` is the whole file.
@@ -250,14 +263,8 @@ impl ClusterDir {
 
     /// For how many days its new certificates are valid.
     pub(crate) fn certificate_days(&self) -> Result<u16, Failure> {
-        let path = self.path(SETTINGS_FILE);
-        if !path.exists() {
-            return Ok(CERTIFICATE_DAYS);
-        }
-        Ok(config::load::<Settings>(&path)?
-            .value
-            .certificate_days
-            .get())
+        let settings = config::load_if_exists::<Settings>(&self.path(SETTINGS_FILE))?;
+        Ok(settings.map_or(CERTIFICATE_DAYS, |settings| settings.certificate_days.get()))
     }
 
     /// The authorities whose keys it has: the one that signs, and one that is being replaced.

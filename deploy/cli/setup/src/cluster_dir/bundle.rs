@@ -5,7 +5,7 @@
 use std::{
     collections::BTreeMap,
     io::{self, Read},
-    path::{Component, Path},
+    path::{Component, Path, PathBuf},
 };
 
 use quorate_common::{
@@ -72,6 +72,14 @@ pub(crate) struct Bundle {
 }
 
 impl Bundle {
+    /// The bundles in these directories.
+    pub(crate) fn read_all(directories: &[PathBuf]) -> Result<Vec<Self>, Failure> {
+        directories
+            .iter()
+            .map(|directory| Self::from_directory(directory))
+            .collect()
+    }
+
     /// Reads the files of a directory, except hidden ones.
     pub(crate) fn from_directory(directory: &Path) -> Result<Self, Failure> {
         let mut tree = Tree::default();

@@ -32,18 +32,15 @@ pub(crate) fn named_in(text: &str) -> Option<String> {
 /// Gives the first card keys to every bundle that has the gateways' secrets. It can be repeated until the original is written.
 pub(crate) fn add_to_bundles(dir: &ClusterDir, keys: &[Key]) -> Result<(), Failure> {
     let mut changes = Vec::new();
-    for bundle in dir.bundles()? {
-        if !bundle.join(Secret::Pepper.file()).exists() {
-            continue;
-        }
-        let path = bundle.join(GATEWAY_FILE);
+    for pepper in dir.in_bundles(Secret::Pepper.file())? {
+        let path = pepper.with_file_name(GATEWAY_FILE);
         let text = std::fs::read_to_string(&path);
         let text = text.map_err(|error| files::cannot_read(&path, &error))?;
         let text = named_in(&text).ok_or_else(|| {
             let what = format!("{} is not valid, or has no line [secrets]", path.display());
             Failure::usage(what).next("correct it, or add card_keys = \"card-keys\" to its secrets")
         })?;
-        changes.push((bundle.join(Secret::CardKeys.file()), path, text));
+        changes.push((path.with_file_name(Secret::CardKeys.file()), path, text));
     }
     for (keys_path, path, text) in changes {
         files::replace(&keys_path, text_of(keys).as_bytes())?;

@@ -19,7 +19,8 @@ pub(crate) const RECOVER: &str = "recover the cluster";
 pub(crate) const RENEW: &str = "renew certificates";
 
 /// What can happen to a key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, strum::Display, strum::EnumString)]
+#[strum(serialize_all = "lowercase")]
 pub(crate) enum Verb {
     /// Also for a retired key that is taken back.
     Add,
@@ -34,25 +35,13 @@ pub(crate) struct KeyChange<'a> {
     pub(crate) name: &'a str,
 }
 
-impl Verb {
-    const fn word(self) -> &'static str {
-        match self {
-            Self::Add => "add",
-            Self::Promote => "promote",
-            Self::Retire => "retire",
-        }
-    }
-}
-
 impl<'a> KeyChange<'a> {
     /// `None`: it is a change of something else.
     pub(crate) fn of(change: &'a Change) -> Option<Self> {
         let mut words = change.what.split(' ');
         let (verb, secret, name) = (words.next()?, words.next()?, words.next()?);
         Some(Self {
-            verb: [Verb::Add, Verb::Promote, Verb::Retire]
-                .into_iter()
-                .find(|it| it.word() == verb)?,
+            verb: verb.parse().ok()?,
             secret: Secret::from_str(secret, false).ok()?,
             name,
         })
@@ -61,13 +50,7 @@ impl<'a> KeyChange<'a> {
 
 impl fmt::Display for KeyChange<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            f,
-            "{} {} {}",
-            self.verb.word(),
-            self.secret.argument(),
-            self.name
-        )
+        write!(f, "{} {} {}", self.verb, self.secret, self.name)
     }
 }
 

@@ -25,21 +25,16 @@ use super::{
 impl ClusterDir {
     /// Writes the copy again in each bundle that has one.
     pub(crate) fn update_rehearsal_copies(&self) -> Result<(), Failure> {
-        for home in self.bundles()? {
-            let path = home.join(REHEARSAL_FILE);
-            if path.exists() {
-                let packed = bundle::pack(self.copy_for(&home)?.iter());
-                files::replace(
-                    &path,
-                    &packed.map_err(|error| files::cannot_write(&path, &error))?,
-                )?;
-            }
+        for path in self.in_bundles(REHEARSAL_FILE)? {
+            let packed = bundle::pack(self.copy_for(&path)?.iter());
+            let packed = packed.map_err(|error| files::cannot_write(&path, &error))?;
+            files::replace(&path, &packed)?;
         }
         Ok(())
     }
 
-    /// `home`: the bundle of the rehearsing machine, which may have credentials of its own for the object store.
-    fn copy_for(&self, home: &Path) -> Result<Tree, Failure> {
+    /// `packed`: the copy in the bundle of the rehearsing machine. That bundle may have credentials of its own for the object store.
+    fn copy_for(&self, packed: &Path) -> Result<Tree, Failure> {
         let mut tree = Tree::default();
         let mut copy = |from: &Path, to: &Path| {
             if from.is_file() {
@@ -74,7 +69,7 @@ impl ClusterDir {
             }
             if bundle.has(ARCHIVER_FILE) {
                 copy(
-                    &home.join(ARCHIVER_VARIABLES_FILE),
+                    &packed.with_file_name(ARCHIVER_VARIABLES_FILE),
                     &inside.join(ARCHIVER_VARIABLES_FILE),
                 )?;
             }

@@ -34,7 +34,8 @@ pub(crate) const SEALING_PUBLIC_FILE: &str = "sealing.pub";
 pub type Key = Zeroizing<[u8; 32]>;
 
 /// A file of keys.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, strum::Display, strum::IntoStaticStr)]
+#[strum(serialize_all = "kebab-case")]
 pub(crate) enum Secret {
     /// Turns national IDs into keys
     Pepper,
@@ -51,22 +52,10 @@ pub(crate) enum Secret {
 }
 
 impl Secret {
-    pub(crate) const fn file(self) -> &'static str {
+    pub(crate) fn file(self) -> &'static str {
         match self {
-            Self::Pepper => "pepper",
-            Self::TokenKeys => "token-keys",
-            Self::SealingKeys => "sealing-keys",
-            Self::VoucherKeys => "voucher-keys",
-            Self::CardKeys => "card-keys",
             Self::BackupKey => BACKUP_KEY_FILE,
-        }
-    }
-
-    /// Its name on the command line.
-    pub(crate) const fn argument(self) -> &'static str {
-        match self {
-            Self::BackupKey => "backup-key",
-            _ => self.file(),
+            _ => self.into(),
         }
     }
 

@@ -60,19 +60,6 @@ impl Subject {
         }
     }
 
-    /// A certificate for the key of `old`, in PEM.
-    pub(crate) fn renew(
-        &self,
-        old: &Certificate,
-        authority: &CertificateAuthority,
-        validity: Validity,
-    ) -> Result<String, CertificateError> {
-        match self {
-            Self::Role(role) => authority.renew(old, role, validity),
-            Self::Integration(system) => authority.renew_integration(old, system, validity),
-        }
-    }
-
     /// Issues a certificate into `files`, with its key and the authorities. Returns it for the record.
     pub(crate) fn issue_into(
         &self,
@@ -94,13 +81,16 @@ impl Subject {
 
     /// Adds a context for the certificate in `files`. The other keys are those of `template`.
     pub(crate) fn add_context(&self, template: &ContextFile, files: &mut Tree) {
-        let context = ContextFile {
-            ca: TRUST_COPY.into(),
-            terminal: None,
-            operator: Some(self.entry()),
-            ..template.clone()
-        };
-        files.add(CONTEXT_FILE, authority::context_text(&context));
+        files.add(CONTEXT_FILE, self.context(template, &[]));
+    }
+
+    /// The text of a context beside its certificate. Without `gateways`, it has those of `template`.
+    pub(crate) fn context(&self, template: &ContextFile, gateways: &[String]) -> String {
+        let mut template = template.clone();
+        if !gateways.is_empty() {
+            template.gateways = gateways.to_vec();
+        }
+        authority::context_of(self.entry(), TRUST_COPY, &template)
     }
 
     /// The names of its certificate and key.

@@ -29,17 +29,13 @@ pub struct ArchiverFile {
     /// The context that names the gateways, and an operator with the role `cluster`.
     pub context: PathBuf,
     /// The interval between two base backups, by the ledger's clock. Default: 24.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) base_every_hours: Option<NonZeroU16>,
     /// After each base backup, deletes what is not needed to restore the instants of this many days. Default: deletes nothing, and in
     /// production `quorate admin status --check` fails until you choose.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) keep_days: Option<KeepDays>,
     /// The pause between two checks that the archive can be restored. Each reads up to 250 files or 64 MiB. Default: 300.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) prove_every_seconds: Option<NonZeroU16>,
     /// Where metrics are served, over plain HTTP. Choose an address that only operators reach. Default: not served.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metrics_listen: Option<SocketAddr>,
 }
 

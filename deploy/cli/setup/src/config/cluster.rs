@@ -11,7 +11,7 @@ use quorate_proto::{
 use serde::{Deserialize, Serialize};
 
 /// The keys of `cluster.toml`.
-#[derive(Clone, Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, Default, Deserialize, Serialize)]
 #[serde(deny_unknown_fields)]
 pub struct ClusterFile {
     /// The name of the cluster: at most 64 ASCII letters, digits and '-'. Every certificate contains it.
@@ -25,27 +25,20 @@ pub struct ClusterFile {
     pub initial_nodes: Vec<NodeEntry>,
     /// Replicas of each shard, 3 or 5. It counts only until the cluster has a placement goal; `quorate admin placement` changes that.
     /// Default: 3.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replicas: Option<u32>,
     /// The zones that should lead, the first choice first. It counts only as long as `replicas` does. Default: all zones lead.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub leader_zones: Option<Vec<String>>,
     /// After how long a node that does not answer is replaced: its replicas are copied to others. 0: never. Default:
     /// [`REPLACE_SILENT_NODES_MINUTES`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub replace_silent_nodes_minutes: Option<u32>,
     /// Time between two splits or moves of an operation. With less, operations end sooner and delay more sales.
     /// Default: [`STEP_PAUSE_MS`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub step_pause_ms: Option<u16>,
     /// The size of its records above which a shard is split. 0: never. Default: [`SPLIT_ABOVE_MIB`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub split_above_mib: Option<u32>,
     /// The rate of sales above which a shard is split. 0: never. Default: [`SPLIT_ABOVE_SALES_PER_SECOND`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub split_above_sales_per_second: Option<u32>,
     /// A simulated clock for decisions, in a trial only. Sessions and timeouts still use real time. Default: real time.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub clock: Option<ClockEntry>,
 }
 

@@ -42,16 +42,12 @@ pub struct ConsoleFile {
     /// The context that names the gateways, and a connected system with the role `console`.
     pub context: PathBuf,
     /// A session ends after this long without a key or a click. Default: 1800.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     idle_seconds: Option<NonZeroU32>,
     /// A session ends this long after it began. Until then, a change of the person's groups has no effect. Default: 36000.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     session_seconds: Option<NonZeroU32>,
     /// The certificate for browsers. Default: plain HTTP, for a proxy on the same machine.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) https: Option<HttpsFiles>,
     /// The proxies in front of it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     proxies: Option<ProxyLists>,
     /// The OpenID Connect provider.
     pub(crate) provider: ProviderEntry,
@@ -78,10 +74,8 @@ pub(crate) struct ProviderEntry {
     /// The id under which the console is registered there, with its `url` and `/signed-in` as the redirect URI.
     client_id: String,
     /// The file with the client's secret. Only its owner may be able to read it. Default: a public client.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) client_secret_file: Option<PathBuf>,
     /// The authorities of the provider's certificate, as PEM. Default: those of the system.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) ca: Option<PathBuf>,
     /// The scopes besides `openid` that the provider needs to send the two claims.
     #[serde(default)]

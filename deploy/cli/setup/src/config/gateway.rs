@@ -19,7 +19,12 @@ use quorate_proto::ids::ProductId;
 use quorate_tables::{Source, landmarks};
 use serde::{Deserialize, Serialize};
 
-use super::{Loaded, proxies::ProxiesFile, tls::TlsFiles, traces::GatewayTracesFile};
+use super::{
+    Loaded,
+    proxies::ProxiesFile,
+    tls::TlsFiles,
+    traces::{GatewayTracesFile, TracesConfig},
+};
 
 /// The keys of `gateway.toml`.
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -33,18 +38,14 @@ pub struct GatewayFile {
     /// The gateway's name, as in its certificate.
     pub name: String,
     /// Its clients. Default: `terminals`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub role: Option<RoleName>,
     /// Where terminals and operators connect; not needed in the role `public`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub listen: Option<SocketAddr>,
     /// Largest number of open connections of terminals and operators, 1 to `CONNECTIONS_MAX`. Each is an open file.
     /// Browser tills have 4096 of their own, and then share these.
     /// Default: [`CONNECTIONS_DEFAULT`], or fewer with little memory.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connections_max: Option<usize>,
     /// Where `/metrics` and `/ready` are served, over plain HTTP. Choose an internal address. Default: not served.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metrics_listen: Option<SocketAddr>,
     /// `host:port` of some nodes. The gateway learns the others from them.
     pub seeds: Vec<String>,
@@ -53,11 +54,9 @@ pub struct GatewayFile {
     pub session_lifetime_seconds: u64,
     /// People that a device may look up without selling to them, on average. Further look-ups are rejected for a while.
     /// Default: [`LOOKUPS_PER_MINUTE_DEFAULT`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub lookups_per_minute: Option<u32>,
     /// Paper sales that a device may record for one day. Further slips stay in its journal until an operator accepts
     /// them. Default: [`PAPER_SALES_PER_DAY_DEFAULT`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub paper_sales_per_day: Option<u32>,
     /// Whether terminals see request ids, times and regions of other sites' sales. Only a trial honours it, because a clerk could
     /// find out where a person shops.
@@ -71,22 +70,16 @@ pub struct GatewayFile {
     pub tls: TlsFiles,
     /// Files with keys of 64 hexadecimal digits, the same at every gateway and readable by their owner only. Required,
     /// except in the role `public`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub secrets: Option<SecretFiles>,
     /// Tills in browsers: their page, and the services of terminals for it. Default: not served.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tills: Option<TillsFile>,
     /// What holders can do themselves: read their balance in an app or on a page, and register at a portal. Ignored in the role `public`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub holders: Option<HoldersFile>,
     /// The public API and its page. Default: not served.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub public: Option<PublicFile>,
     /// The load balancers and reverse proxies that each listener believes about the addresses of its clients.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub proxies: Option<ProxiesFile>,
     /// Traces of the calls of terminals. Default: off.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub traces: Option<GatewayTracesFile>,
 }
 
@@ -120,14 +113,11 @@ pub struct TillsFile {
 pub struct HoldersFile {
     /// Reads that each connected system with the role `holders` may make, and so may the page, 1 to
     /// `HOLDER_READS_PER_SECOND_MAX`. Default: [`HOLDER_READS_PER_SECOND_DEFAULT`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reads_per_second: Option<u32>,
     /// Calls that each connected system with the role `registration` may make, 1 to `HOLDER_READS_PER_SECOND_MAX`. Default:
     /// [`REGISTRATIONS_PER_SECOND_DEFAULT`].
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub registrations_per_second: Option<u32>,
     /// The page on which holders scan their cards and see their balance. Default: not served.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub page: Option<CardPageFile>,
 }
 
@@ -149,22 +139,17 @@ pub struct PublicFile {
     /// Where it is served, over plain HTTP: all data here is public.
     pub listen: SocketAddr,
     /// The product of requests that name none. Default: the first product of the default program.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub product: Option<String>,
     /// Largest number of open connections, 1 to `PUBLIC_CONNECTIONS_MAX`. Default: `PUBLIC_CONNECTIONS_DEFAULT`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub connections_max: Option<usize>,
     /// Whether the public sees only levels: `available` is then the least stock of the site's level, and `held` is 0.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub levels_only: bool,
     /// Places that visitors search for, such as stations: a CSV file with the columns name, latitude and longitude.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub landmarks: Option<PathBuf>,
     /// How that file is written, with the keys of a saved dialect, such as `encoding` and `columns`. Default: it is inferred.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub landmarks_dialect: Option<toml::Table>,
     /// The tiles of the large map. Default: a sketch of the streets.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub map: Option<MapFile>,
 }
 
@@ -185,20 +170,16 @@ pub struct SecretFiles {
     /// Turns a national ID into a key. If it is lost, all purchases are lost. Two lines while it is being replaced.
     pub pepper: PathBuf,
     /// Seal session tokens, one key in each line. The first is used, all are accepted. Required, except with `token_key`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token_keys: Option<PathBuf>,
     /// Open the national IDs on slips, in the same way.
     #[serde(alias = "sealing_key")]
     pub sealing_keys: PathBuf,
     /// Make the numbers of vouchers, in the same way. Required, except with `token_key`. Without them, no voucher gets a ration, but
     /// slips with the vouchers of release 0.1.0 are recorded.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub voucher_keys: Option<PathBuf>,
     /// Sign cards and encrypt the IDs on them, in the same way. Default: no card is issued or accepted.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub card_keys: Option<PathBuf>,
     /// The name of `token_keys` in release 0.1.0.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub token_key: Option<PathBuf>,
     /// More files of sealing keys, which only open slips. Release 0.1.0 had one key in each file.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -210,10 +191,22 @@ pub(crate) const fn twelve_hours() -> u64 {
 }
 
 impl Loaded<GatewayFile> {
+    /// `None`: tracing is off.
+    pub fn traces(&self) -> Result<Option<TracesConfig>, ConfigError> {
+        let section = self.value.traces.as_ref();
+        section.map(|section| section.checked(self)).transpose()
+    }
+
     /// The gateway validates the values. `role` overrides the file's.
     pub fn to_config(&self, role: Option<RoleName>) -> Result<GatewayConfig, ConfigError> {
         let file = &self.value;
-        let role = role.or(file.role).unwrap_or(RoleName::Terminals);
+        let role = role.or(file.role);
+        if role.is_none() && file.public.is_some() {
+            return Err(self.invalid(
+                "[public] needs a role: move it to a gateway with role = \"public\", or set role = \"all\" in a trial",
+            ));
+        }
+        let role = role.unwrap_or(RoleName::Terminals);
         let terminals = (role != RoleName::Public).then(|| self.terminals());
         let public = file.public.as_ref().filter(|_| role != RoleName::Terminals);
         let public = public.map(|public| self.public(public));
@@ -348,7 +341,6 @@ impl Loaded<GatewayFile> {
         path: &Path,
         dialect: toml::Table,
     ) -> Result<Vec<Landmark>, ConfigError> {
-        let is_inferred = dialect.is_empty();
         let options = dialect.try_into().map_err(|error: toml::de::Error| {
             self.invalid(format!("public.landmarks_dialect: {}", error.message()))
         })?;
@@ -356,16 +348,12 @@ impl Loaded<GatewayFile> {
             self.invalid(format!("public.landmarks: {}: {error}", path.display()))
         };
         let source = Source::file(path).map_err(|error| unusable(&error))?;
-        let file = landmarks::read(source.clone().options(options)).or_else(|error| {
+        let file = landmarks::read(source.options(options)).map_err(|error| {
             let mut refusal = error.to_string();
             if refusal.contains(" --") {
                 refusal += "; a gateway takes such options as keys of [public.landmarks_dialect]";
             }
-            // Without options, rows with unclear letters are left out. They must not keep a gateway from starting.
-            let rest = is_inferred.then(|| landmarks::read(source).ok()).flatten();
-            let mut file = rest.ok_or_else(|| unusable(&refusal))?;
-            file.notes.push(refusal);
-            Ok::<_, ConfigError>(file)
+            unusable(&refusal)
         })?;
         quorate_common::sites_file::log_dialect(path, &file.dialect);
         quorate_common::sites_file::log_notes(path, &file.notes);

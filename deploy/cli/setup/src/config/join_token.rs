@@ -32,7 +32,7 @@ pub struct JoinToken {
     pub advertise: String,
     /// Its failure domain.
     pub zone: String,
-    /// Absent unless the operator names it, because nodes of earlier releases refuse a token that has it.
+    /// Where it serves metrics, if the operator has said so.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metrics_listen: Option<SocketAddr>,
     /// The directory of its data.

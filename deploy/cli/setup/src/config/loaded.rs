@@ -41,3 +41,8 @@ pub fn load<T: DeserializeOwned>(path: &Path) -> Result<Loaded<T>, ConfigError> 
         path: path.to_owned(),
     })
 }
+
+/// The value of a file that need not exist.
+pub(crate) fn load_if_exists<T: DeserializeOwned>(path: &Path) -> Result<Option<T>, ConfigError> {
+    path.exists().then(|| Ok(load(path)?.value)).transpose()
+}

@@ -18,7 +18,7 @@ use super::{
     Loaded,
     cluster::{ClusterFile, NodeEntry},
     tls::TlsFiles,
-    traces::NodeTracesFile,
+    traces::{NodeTracesFile, TracesConfig},
 };
 use crate::{config, resources};
 
@@ -39,28 +39,23 @@ pub struct NodeFile {
     /// Its failure domain: a rack, a room, a data centre. The replicas of a shard are placed in different zones.
     pub zone: String,
     /// Where metrics are served, over plain HTTP. Choose an address that only operators reach. Default: not served.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub metrics_listen: Option<SocketAddr>,
     /// The node's data. One process at a time uses it. Every sale waits for this disk to sync.
     pub data_dir: PathBuf,
     /// The rate at which the node sends snapshots. A higher one restores a lost replica sooner, and leaves less for
     /// sales. Default: `SNAPSHOT_BYTES_PER_SECOND`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub snapshot_mib_per_second: Option<NonZeroU16>,
     /// How long durable entries stay in the logs. A node that was down for less than this needs no snapshot. Default:
     /// `LOG_KEEP_TIME`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub log_keep_seconds: Option<u32>,
     /// Nodes through which this one finds the cluster, besides the initial ones.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub seeds: Vec<NodeEntry>,
     /// The sizes of its caches. Default: they fit the memory of its container or machine.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub caches: Option<CachesFile>,
     /// Its certificate. The files can be replaced while it runs.
     pub tls: TlsFiles,
     /// Its spans of the calls that gateways have sampled. Default: off.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub traces: Option<NodeTracesFile>,
 }
 
@@ -69,17 +64,13 @@ pub struct NodeFile {
 #[serde(deny_unknown_fields)]
 pub struct CachesFile {
     /// Decompressed blocks of tables. Default: `BLOCK_CACHE_BYTES`, or less with little memory.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) block_cache_mib: Option<NonZeroU16>,
     /// A write buffer of the state; there are up to `STATE_BUFFERS`. Default: `WRITE_BUFFER_BYTES`, or less with little memory.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) state_buffer_mib: Option<NonZeroU16>,
     /// A write buffer of the log; there are up to `LOG_BUFFERS`. Default: `WRITE_BUFFER_BYTES`, or less with little memory.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) log_buffer_mib: Option<NonZeroU16>,
     /// Recent log entries of all shards, for followers that are slightly behind. Default: `LOG_CACHES_BYTES`, or less with
     /// little memory.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) log_caches_mib: Option<NonZeroU16>,
 }
 
@@ -100,6 +91,12 @@ impl CachesFile {
 }
 
 impl Loaded<NodeFile> {
+    /// `None`: tracing is off.
+    pub fn traces(&self) -> Result<Option<TracesConfig>, ConfigError> {
+        let section = self.value.traces.as_ref();
+        section.map(|section| section.checked(self)).transpose()
+    }
+
     /// `bootstrap`: forms a new cluster with the other initial nodes instead of joining one.
     pub fn to_config(&self, bootstrap: bool) -> Result<NodeConfig, ConfigError> {
         let file = &self.value;
@@ -120,6 +117,7 @@ impl Loaded<NodeFile> {
             zone: file.zone.clone(),
             data_dir: self.resolve(&file.data_dir),
             bootstrap,
+            migrate: false,
             tls: file.tls.read(self)?.into(),
             storage: file
                 .caches

@@ -9,16 +9,12 @@ use serde::{Deserialize, Serialize};
 #[serde(deny_unknown_fields)]
 pub struct ProxiesFile {
     /// In front of `listen`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     terminals: Option<ProxyLists>,
     /// In front of `tills.listen`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     tills: Option<ProxyLists>,
     /// In front of `holders.page.listen`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     holders: Option<ProxyLists>,
     /// In front of `public.listen`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     public: Option<ProxyLists>,
 }
 

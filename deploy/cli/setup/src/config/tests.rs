@@ -96,7 +96,7 @@ fn a_proxy_that_would_send_ids_over_the_network_without_tls_is_refused() {
             std::fs::write(&path, format!("{sample}\n[{section}]\n{keys}")).unwrap();
             let file = super::load::<GatewayFile>(&path).unwrap();
             // The sample's keys do not exist, so the other files fail later.
-            let error = file.to_config(None).unwrap_err().to_string();
+            let error = file.to_config(None).map(drop).unwrap_err().to_string();
             let step = format!("remove {section}.behind_tls_proxy");
             assert_eq!(error.contains(&step), is_refused, "{error}");
         }
@@ -130,7 +130,26 @@ fn secrets_that_are_missing_or_named_twice_are_refused() {
 }
 
 #[test]
-fn landmarks_take_a_dialect_and_unclear_letters_stop_no_gateway() {
+fn a_public_section_needs_a_role() {
+    let sample = include_str!("../../../../config/gateway.toml");
+    let without_role = sample.lines().filter(|line| !line.starts_with("role"));
+    let text = Vec::from_iter(without_role).join("\n") + "\n[public]\nlisten = '127.0.0.1:7450'";
+    let path = PathBuf::from("gateway.toml");
+    let value: GatewayFile = parse_toml(&path, &text).unwrap();
+    let file = Loaded { value, path };
+    // The sample's keys do not exist, so a gateway with a role fails later.
+    for (role, is_refused) in [(None, true), (Some(RoleName::Terminals), false)] {
+        let error = file.to_config(role).map(drop).unwrap_err().to_string();
+        assert_eq!(
+            error.contains("[public] needs a role"),
+            is_refused,
+            "{error}"
+        );
+    }
+}
+
+#[test]
+fn landmarks_take_a_dialect() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("public-gateway.toml");
     std::fs::write(
@@ -147,7 +166,7 @@ fn landmarks_take_a_dialect_and_unclear_letters_stop_no_gateway() {
         let places = places.map_err(|error| error.to_string())?;
         Ok::<Vec<_>, String>(places.into_iter().map(|it| it.name).collect())
     };
-    assert_eq!(names("name", "").unwrap(), ["Lima"]);
+    assert_eq!(names("name", "").unwrap(), ["Lima", "Peña"]);
     let refusal = names("paradero", "").unwrap_err();
     assert!(refusal.contains("[public.landmarks_dialect]"), "{refusal}");
     let dialect = "encoding = 'cp1252'\ncolumns.name = 'paradero'";
@@ -208,7 +227,7 @@ fn the_sample_files_are_valid() {
         "context.toml",
         include_str!("../../../../config/context.toml"),
     );
-    let context = quorate_client::Context::new(context.value, context.path);
+    let context = quorate_client::Context::new(context.value, context.path).unwrap();
     assert_eq!(context.program().unwrap(), program.id());
     context.time_zone().unwrap();
 }
@@ -232,19 +251,23 @@ fn a_file_is_read_as_windows_saves_it() {
     let decode = |bytes: &[u8]| {
         quorate_common::config_file::decode(Path::new("p.yaml"), bytes).map_err(|it| it.to_string())
     };
-    let wide = "\u{feff}a\r\n가".encode_utf16().flat_map(u16::to_le_bytes);
+    let wide = "\u{feff}a\r\n약국"
+        .encode_utf16()
+        .flat_map(u16::to_le_bytes);
     for bytes in [
-        "\u{feff}a\r\n가\x1a".as_bytes(),
+        "\u{feff}a\r\n약국\x1a".as_bytes(),
         &wide.collect::<Vec<_>>(),
-        b"a\r\n\xb0\xa1",
+        b"a\r\n\xbe\xe0\xb1\xb9",
     ] {
-        assert_eq!(decode(bytes).as_deref(), Ok("a\n가"));
+        assert_eq!(decode(bytes).as_deref(), Ok("a\n약국"));
     }
-    let error = decode(b"a\ncaf\xe9\n").unwrap_err();
-    assert!(
-        error.starts_with("p.yaml:2: this is no text in UTF-8"),
-        "{error}"
-    );
+    for bytes in [&b"a\ncaf\xe9\n"[..], b"Com\xc3\xban\nAz\xc3car\n"] {
+        let error = decode(bytes).unwrap_err();
+        assert!(
+            error.starts_with("p.yaml:2: this is no text in UTF-8"),
+            "{error}"
+        );
+    }
 }
 
 #[test]

@@ -11,7 +11,7 @@ use quorate_common::config_file::ConfigError;
 use quorate_link::{Env, TlsClient, trace::Sampling};
 use serde::{Deserialize, Serialize};
 
-use super::{Loaded, gateway::GatewayFile, node::NodeFile};
+use super::Loaded;
 
 /// The traces of a gateway.
 #[derive(Clone, Debug, Deserialize, Serialize)]
@@ -20,7 +20,6 @@ pub struct GatewayTracesFile {
     /// The receiver of OTLP over gRPC, such as `http://127.0.0.1:4317`.
     endpoint: String,
     /// A PEM file with the authorities of the receiver's certificate. Required with `https`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     ca: Option<PathBuf>,
     /// One in so many calls of terminals is traced, chosen at random. With 0, none is.
     #[serde(default = "one_in_a_thousand")]
@@ -37,7 +36,6 @@ pub struct NodeTracesFile {
     /// The receiver of OTLP over gRPC, such as `http://127.0.0.1:4317`.
     endpoint: String,
     /// A PEM file with the authorities of the receiver's certificate. Required with `https`.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     ca: Option<PathBuf>,
 }
 
@@ -60,27 +58,21 @@ pub struct TracesConfig {
     pub sampling: Sampling,
 }
 
-impl Loaded<GatewayFile> {
-    /// `None`: tracing is off.
-    pub fn traces(&self) -> Result<Option<TracesConfig>, ConfigError> {
-        let config = self.value.traces.as_ref().map(|file| {
-            let sampling = Sampling {
-                one_in: NonZeroU32::new(file.sample_one_in),
-                requested_per_second: file.requested_per_second,
-            };
-            self.traces_to(&file.endpoint, file.ca.as_deref(), sampling)
-        });
-        config.transpose()
+impl GatewayTracesFile {
+    /// Checks this section of `file`.
+    pub(super) fn checked<T>(&self, file: &Loaded<T>) -> Result<TracesConfig, ConfigError> {
+        let sampling = Sampling {
+            one_in: NonZeroU32::new(self.sample_one_in),
+            requested_per_second: self.requested_per_second,
+        };
+        file.traces_to(&self.endpoint, self.ca.as_deref(), sampling)
     }
 }
 
-impl Loaded<NodeFile> {
-    /// `None`: tracing is off. A node samples nothing itself.
-    pub fn traces(&self) -> Result<Option<TracesConfig>, ConfigError> {
-        let file = self.value.traces.as_ref();
-        let config = file
-            .map(|file| self.traces_to(&file.endpoint, file.ca.as_deref(), Sampling::default()));
-        config.transpose()
+impl NodeTracesFile {
+    /// Checks this section of `file`. A node samples nothing itself.
+    pub(super) fn checked<T>(&self, file: &Loaded<T>) -> Result<TracesConfig, ConfigError> {
+        file.traces_to(&self.endpoint, self.ca.as_deref(), Sampling::default())
     }
 }
 

@@ -1,7 +1,6 @@
 //! Whether a node can keep its data in its directory: owners, file system, free space and the time of a sync.
 
 use std::{
-    fs::{self, File},
     io::{self, Write as _},
     path::Path,
     time::Duration,
@@ -11,7 +10,6 @@ use quorate_common::ui::output::bytes;
 use quorate_link::Env;
 use quorate_node::{NodeConfig, preflight};
 use rustix::fs::{Access, FsWord};
-use tokio::sync::oneshot;
 
 use super::{Check, Finding, Verdict};
 use crate::node_error;
@@ -47,17 +45,12 @@ const UNFIT: [(FsWord, Verdict, &str); 3] = [
 
 /// Runs on its own thread, because every call may hang.
 pub(super) async fn examine(config: NodeConfig, env: &Env) -> Vec<Finding> {
-    let ((done, findings), clock) = (oneshot::channel(), env.clone());
-    let examined = async move {
-        // The caller may have stopped waiting.
-        let _ = done.send(examine_directory(&config, &clock));
-    };
-    let (verdict, detail) = match env.spawn_blocking("doctor", examined) {
-        Ok(_) => match env.timeout(TIME_MAX, findings).await {
-            Ok(Ok(findings)) => return findings,
-            _ => (Verdict::Failed, "the disk does not answer".to_owned()),
-        },
-        Err(error) => (Verdict::Unknown, format!("cannot start a thread: {error}")),
+    let clock = env.clone();
+    let findings = env.on_own_thread("doctor", async move { examine_directory(&config, &clock) });
+    let (verdict, detail) = match env.timeout(TIME_MAX, findings).await {
+        Ok(Ok(findings)) => return findings,
+        Ok(Err(error)) => (Verdict::Unknown, format!("the check failed: {error}")),
+        Err(_) => (Verdict::Failed, "the disk does not answer".to_owned()),
     };
     vec![Check::DataDirectory.found(verdict, detail)]
 }
@@ -115,9 +108,7 @@ fn free_space(free: u64, capacity: u64) -> Finding {
 
 /// Appends and syncs as the log does, in a file that has no name by then. Returns at least one time.
 fn measure_syncs(dir: &Path, env: &Env) -> io::Result<Vec<Duration>> {
-    let path = dir.join(format!(".doctor-{:016x}", env.random_u64()));
-    let mut file = File::create_new(&path)?;
-    fs::remove_file(&path)?;
+    let mut file = tempfile::tempfile_in(dir)?;
     let (mut times, end) = (Vec::new(), env.monotonic() + MEASURED_TIME_MAX);
     loop {
         let started = env.monotonic();

@@ -11,7 +11,6 @@ use quorate_backup_format::{Archive, BackupError, PROBE_FOLDER, Probed};
 use quorate_common::{exit::Failure, keys};
 use quorate_link::Env;
 use rustix::fs::{Access, access};
-use tokio::sync::oneshot;
 
 use super::{Check, Finding, Verdict};
 use crate::config::{Loaded, archiver::ArchiverFile};
@@ -169,12 +168,10 @@ async fn on_thread<T: Send + 'static>(
     call: impl FnOnce() -> T + Send + 'static,
     env: &Env,
 ) -> Result<T, Finding> {
-    let (sender, answer) = oneshot::channel();
-    let unknown = |why: String| Check::Place.found(Verdict::Unknown, why);
-    let started = env.spawn_blocking("doctor", async move { drop(sender.send(call())) });
-    started.map_err(|error| unknown(format!("cannot start a thread: {error}")))?;
-    let answer = in_time(answer, env).await?;
-    answer.map_err(|_| unknown("the check has ended early".to_owned()))
+    let answer = env.on_own_thread("doctor", async move { call() });
+    let unknown =
+        |error| Check::Place.found(Verdict::Unknown, format!("the check failed: {error}"));
+    in_time(answer, env).await?.map_err(unknown)
 }
 
 async fn in_time<T>(step: impl Future<Output = T>, env: &Env) -> Result<T, Finding> {

@@ -19,6 +19,7 @@ use crate::{
         authority::{self, ARCHIVER, Issuer},
         bundle::{ARCHIVER_FILE, ARCHIVER_VARIABLES_FILE},
         secrets::{self, BACKUP_KEY_FILE, Key, SECRETS},
+        subject::Subject,
     },
     config::{
         Loaded, address,
@@ -173,29 +174,21 @@ pub(super) fn provide_key(dir: &ClusterDir, env: &Env) -> Result<Vec<Key>, Failu
     Ok(keys)
 }
 
-/// A tree with only the file of these keys.
-pub(super) fn key_file(keys: &[Key]) -> Tree {
-    let mut files = Tree::default();
-    files.add(BACKUP_KEY_FILE, secrets::text_of(keys));
-    files
-}
-
-/// Its files in a bundle. Its context has the gateways of `template`, unless the inventory names others.
-pub(super) fn bundle(
-    archiver: &Archiver,
-    template: &ContextFile,
-    keys: &[Key],
-    issuer: &mut Issuer<'_>,
-) -> Result<Tree, Failure> {
-    let mut files = key_file(keys);
-    let about =
-        "# docs/reference/configuration.md explains the keys. Paths are relative to this file.";
-    files.add(ARCHIVER_FILE, format!("{about}\n\n{}", archiver.text));
-    issuer.issue(&authority::archiver_role(), &mut files)?;
-    let mut context = template.clone();
-    if !archiver.gateways.is_empty() {
-        context.gateways.clone_from(&archiver.gateways);
+impl Archiver {
+    /// Adds its files to a bundle. Its context has the gateways of `template`, unless the inventory names others.
+    pub(super) fn add_to(
+        &self,
+        bundle: &mut Tree,
+        template: &ContextFile,
+        keys: &[Key],
+        issuer: &mut Issuer<'_>,
+    ) -> Result<(), Failure> {
+        let about =
+            "# docs/reference/configuration.md explains the keys. Paths are relative to this file.";
+        bundle.add(ARCHIVER_FILE, format!("{about}\n\n{}", self.text));
+        bundle.add(BACKUP_KEY_FILE, secrets::text_of(keys));
+        let subject = Subject::Role(authority::archiver_role());
+        bundle.add(CONTEXT_FILE, subject.context(template, &self.gateways));
+        issuer.issue_to(&subject, bundle)
     }
-    authority::add_operator_context(&context, &mut files);
-    Ok(files)
 }

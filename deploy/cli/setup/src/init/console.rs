@@ -15,7 +15,7 @@ use zeroize::Zeroizing;
 use super::tills::has_remote_proxy;
 use crate::{
     cluster_dir::{
-        authority::{self, CONSOLE, Issuer, TRUST_COPY},
+        authority::{self, CONSOLE, Issuer},
         bundle::{CLIENT_SECRET_FILE, CONSOLE_CONTEXT_FILE, CONSOLE_FILE, PROVIDER_CA_FILE},
     },
     config::{
@@ -132,27 +132,22 @@ pub(super) fn warning(entry: &ConsoleEntry) -> Option<String> {
     ))
 }
 
-/// Its files in a bundle. Its context has the gateways of `template`, unless the inventory names others.
-pub(super) fn bundle(
-    console: &Console,
-    template: &ContextFile,
-    issuer: &mut Issuer<'_>,
-) -> Result<Tree, Failure> {
-    let mut files = Tree::default();
-    for (path, content) in console.files.iter() {
-        files.add(path, content);
+impl Console {
+    /// Adds its files to a bundle. Its context has the gateways of `template`, unless the inventory names others.
+    pub(super) fn add_to(
+        &self,
+        bundle: &mut Tree,
+        template: &ContextFile,
+        issuer: &mut Issuer<'_>,
+    ) -> Result<(), Failure> {
+        for (path, content) in self.files.iter() {
+            bundle.add(path, content);
+        }
+        let subject = authority::console_subject();
+        bundle.add(
+            CONSOLE_CONTEXT_FILE,
+            subject.context(template, &self.gateways),
+        );
+        issuer.issue_to(&subject, bundle)
     }
-    let subject = authority::console_subject();
-    issuer.issue_to(&subject, &mut files)?;
-    let mut context = ContextFile {
-        ca: TRUST_COPY.into(),
-        terminal: None,
-        operator: Some(subject.entry()),
-        ..template.clone()
-    };
-    if !console.gateways.is_empty() {
-        context.gateways.clone_from(&console.gateways);
-    }
-    files.add(CONSOLE_CONTEXT_FILE, authority::context_text(&context));
-    Ok(files)
 }

@@ -13,7 +13,7 @@ use quorate_common::{
     files::{self, Tree},
     keys, sites_file,
 };
-use quorate_link::{Env, Operator, Role, certs::CertificateAuthority};
+use quorate_link::{Env, Operator, certs::CertificateAuthority};
 use quorate_policy::shipped;
 use quorate_proto::{ids::DeviceId, program::Program};
 use quorate_tables::sites::{self, COLUMNS};
@@ -21,8 +21,8 @@ use quorate_tables::sites::{self, COLUMNS};
 use super::{operators, plan::Plan, tills};
 use crate::{
     cluster_dir::{
-        CONTEXT_FILE, NO_ARCHIVE_FILE, OPERATORS, PROGRAM_FILE, SITES_FILES, TERMINAL,
-        authority::{self, Issuer, TRUST_COPY},
+        CONTEXT_FILE, NO_ARCHIVE_FILE, PROGRAM_FILE, SITES_FILES, TERMINAL,
+        authority::{self, TRUST_COPY},
         secrets::{self, SEALING_PUBLIC_FILE, Secrets},
     },
     config::{
@@ -40,7 +40,8 @@ pub(super) struct Opening {
     /// The program and the sites.
     files: Tree,
     terminal: Option<TerminalEntry>,
-    operators: Vec<Operator>,
+    /// The further operators. A cluster that is restored gets none: some may have been revoked since.
+    pub(super) operators: Vec<Operator>,
 }
 
 impl Opening {
@@ -91,36 +92,18 @@ impl Opening {
         Ok(opening)
     }
 
-    /// The directories of the further operators. A cluster that is restored gets none: some may have been revoked since.
-    pub(super) fn operators(
-        &self,
-        context: &ContextFile,
-        issuer: &mut Issuer<'_>,
-    ) -> Result<Tree, Failure> {
-        let mut all = Tree::default();
-        for operator in &self.operators {
-            let mut files = Tree::default();
-            issuer.issue(&Role::Operator(operator.clone()), &mut files)?;
-            authority::add_operator_context(context, &mut files);
-            all.add_tree(&Path::new(OPERATORS).join(&operator.name), files);
-        }
-        Ok(all)
-    }
-
     /// A context without an identity.
     pub(super) fn context(&self, plan: &Plan, inventory: &InventoryFile) -> ContextFile {
         let scheme = self.program.id_scheme_names().next();
         ContextFile {
             gateways: plan.gateways.clone(),
-            public: Vec::new(),
             ca: TRUST_COPY.into(),
             program: self.program.id().to_string(),
             time_zone: self.program.time_zone().to_owned(),
             id_scheme: scheme.unwrap_or(NationalId::KR_RRN).to_owned(),
             purpose: Some(inventory.purpose),
             clock: plan.cluster.clock,
-            terminal: None,
-            operator: None,
+            ..ContextFile::default()
         }
     }
 

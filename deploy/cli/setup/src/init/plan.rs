@@ -78,7 +78,7 @@ impl Plan {
             "purpose": file.purpose,
             "initial_nodes": nodes.iter().map(|(_, node)| node).collect::<Vec<_>>(),
         });
-        // A node of a release before 1.2.0 refuses these keys, so they are written only if they are used.
+        // Defaults are left out, so that `[settings]` can state them.
         if goal != PlacementGoal::default() {
             base["replicas"] = json!(goal.replicas);
             base["leader_zones"] = json!(goal.leader_zones);

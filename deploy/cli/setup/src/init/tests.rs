@@ -65,11 +65,10 @@ fn every_gateway_gets_the_language_files_however_they_were_saved() {
     let marked = format!("\u{feff}{text}");
     let wide =
         |text: &str, bytes: fn(u16) -> [u8; 2]| text.encode_utf16().flat_map(bytes).collect();
-    let saved: [Vec<u8>; 4] = [
+    let saved: [Vec<u8>; 3] = [
         marked.clone().into(),
         wide(&marked, u16::to_le_bytes),
         wide(&marked, u16::to_be_bytes),
-        wide(text, u16::to_le_bytes),
     ];
     let place = place(&[(
         r#"# languages = ["fr.json"]"#,

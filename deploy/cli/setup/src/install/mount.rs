@@ -17,26 +17,30 @@ pub(super) fn record(place: &Path, drop_in: &Path) -> Result<bool, Failure> {
     let heading = format!(
         "# Written by `quorate install` for the archive {place:?}.\n# Delete this file if that is no longer on a mount.\n"
     );
-    let old = fs::read_to_string(drop_in).ok();
-    let failed = |error| files::cannot_write(drop_in, &error);
-    // The mount may be missing right now, which is what the drop-in is for.
-    if let Some(recorded) = old.as_ref().and_then(|old| old.strip_prefix(&heading)) {
-        let Some(settings) = renewed(recorded) else {
-            return Ok(false);
-        };
-        fs::write(drop_in, heading + &settings).map_err(failed)?;
-        return Ok(true);
-    }
-    let mount = place::mount_point(place);
-    let Some(settings) = mount.as_deref().and_then(settings) else {
-        if old.is_some() {
-            fs::remove_file(drop_in).map_err(failed)?;
-        }
-        return Ok(old.is_some());
+    let old = fs::read_to_string(drop_in).unwrap_or_default();
+    let settings = match old.strip_prefix(&heading) {
+        // The mount may be missing right now, which is what the drop-in is for.
+        Some(recorded) => Some(renewed(recorded).unwrap_or_else(|| recorded.to_owned())),
+        None => place::mount_point(place).as_deref().and_then(settings),
     };
-    fs::create_dir_all(drop_in.parent().unwrap_or(drop_in)).map_err(failed)?;
-    fs::write(drop_in, heading + &settings).map_err(failed)?;
-    Ok(true)
+    set_file(
+        drop_in,
+        settings.map(|settings| heading + &settings).as_deref(),
+    )
+}
+
+/// Writes a file of systemd, or removes it if there is no `text`. Returns whether it has changed.
+pub(super) fn set_file(path: &Path, text: Option<&str>) -> Result<bool, Failure> {
+    if fs::read_to_string(path).ok().as_deref() == text {
+        return Ok(false);
+    }
+    let write = |text| {
+        fs::create_dir_all(path.parent().unwrap_or(path))?;
+        fs::write(path, text)
+    };
+    let done = text.map_or_else(|| fs::remove_file(path), write);
+    done.map(|()| true)
+        .map_err(|error| files::cannot_write(path, &error))
 }
 
 /// `None`: the path would need escapes in a unit.

@@ -3,9 +3,9 @@
 //! Invariant: no node or gateway is restarted, and a unit that an operator has stopped stays so. Only an operator knows when a
 //! node may stop.
 
-use std::{fmt, fs, io, path::Path, process::Command};
+use std::{fmt, path::Path, process::Command};
 
-use quorate_common::{exit::Failure, files};
+use quorate_common::exit::Failure;
 use serde::Serialize;
 
 use super::{ETC, USER, console_user, ids_of, mount, target::Placed};
@@ -173,16 +173,9 @@ fn start_unless_stopped(unit: &str) -> Result<State, Failure> {
 
 /// Writes a file of systemd, or removes it. Returns whether it has changed.
 fn set_unit_file(name: &str, text: Option<&str>) -> Result<bool, Failure> {
-    let path = Path::new(UNITS_DIR).join(name);
-    if fs::read_to_string(&path).ok().as_deref() == text {
+    if !mount::set_file(&Path::new(UNITS_DIR).join(name), text)? {
         return Ok(false);
     }
-    let write = |text| -> io::Result<()> {
-        fs::create_dir_all(path.parent().unwrap_or(&path))?;
-        fs::write(&path, text)
-    };
-    text.map_or_else(|| fs::remove_file(&path), write)
-        .map_err(|error| files::cannot_write(&path, &error))?;
     systemctl(&["daemon-reload"]).map(|()| true)
 }
 

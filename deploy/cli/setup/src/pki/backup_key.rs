@@ -72,13 +72,12 @@ impl RetireArgs {
     /// At least one backup, each with a known key.
     async fn list(&self, dir: &ClusterDir, env: &Env) -> Result<Vec<ListedBackup>, Failure> {
         let key = Secret::BackupKey.path(dir);
-        let mut bundles = dir.bundles()?.into_iter();
-        let bundle = bundles.find(|it| it.join(ARCHIVER_FILE).exists());
-        let (place, archive) = match (&self.archive, bundle) {
+        let config = dir.in_bundles(ARCHIVER_FILE)?.into_iter().next();
+        let (place, archive) = match (&self.archive, config) {
             (Some(place), _) => (place.clone(), place::open(place, &key, env)?),
-            (None, Some(bundle)) => {
-                let place = config::load::<ArchiverFile>(&bundle.join(ARCHIVER_FILE))?.place();
-                let variables = bundle.join(ARCHIVER_VARIABLES_FILE);
+            (None, Some(config)) => {
+                let place = config::load::<ArchiverFile>(&config)?.place();
+                let variables = config.with_file_name(ARCHIVER_VARIABLES_FILE);
                 let archive = place::open_with_environment_file(&place, &key, &variables, env)?;
                 (place, archive)
             }

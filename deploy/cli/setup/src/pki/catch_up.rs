@@ -21,7 +21,7 @@ use serde_json::json;
 use super::{authority, how_to_deploy, issue, rotate::progress};
 use crate::cluster_dir::{
     ClusterDir,
-    authority::{TRUST_COPY, TRUST_FILE},
+    authority::{TRUST_COPY, TRUST_FILE, read_trust},
     history::{self, KeyChange, Verb},
     key_file::KeyFile,
     secrets::{self, Key, SECRETS, Secret},
@@ -217,8 +217,7 @@ fn trust_in(source: &Path, own: &Trust) -> Result<Trust, Failure> {
     let path = Some(source.join(TRUST_FILE))
         .filter(|it| it.exists())
         .unwrap_or_else(|| source.join(TRUST_COPY));
-    let other = Trust::from_pem(&keys::read(&path)?)
-        .map_err(|error| Failure::usage(format!("{}: {error}", path.display())))?;
+    let other = read_trust(&path)?;
     // After a change of the authority, only the history can show it. That stops for the operator's decision anyway.
     let has_changed = other
         .history()

@@ -311,7 +311,7 @@ fn renew_files(args: &RenewArgs, dir: &ClusterDir, env: &Env) -> Result<Vec<List
             let issued = subject.issue(&ca, validity)?;
             (issued.cert_pem, Some(issued.key_pem))
         } else {
-            (subject.renew(&old, &ca, validity)?, None)
+            (ca.renew(&old, validity)?, None)
         };
         let new = authority::parse_new(&pem);
         // The old one may have been made elsewhere, and stays valid.

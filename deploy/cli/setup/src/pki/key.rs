@@ -184,7 +184,7 @@ async fn retire(
         }
     }
     file.change(Verb::Retire, &key, env)?;
-    let restore = dir.command(&format!("pki key restore {}", secret.argument()));
+    let restore = dir.command(&format!("pki key restore {secret}"));
     let change = format!(
         "one key less, which is now in {}; `{restore}` takes that back",
         file.retired_path().display()
@@ -216,9 +216,9 @@ fn restore(mut file: KeyFile<'_>, yes: bool, output: Output, env: &Env) -> Resul
 
 fn last_of_several(KeyFile { secret, keys, .. }: &KeyFile<'_>) -> Result<Key, Failure> {
     let [_, .., last] = &keys[..] else {
-        let (file, name) = (secret.file(), secret.argument());
+        let file = secret.file();
         return Err(Failure::usage(format!("{file} has only one key"))
-            .next(format!("`quorate pki key add {name}` adds another")));
+            .next(format!("`quorate pki key add {secret}` adds another")));
     };
     Ok(last.clone())
 }

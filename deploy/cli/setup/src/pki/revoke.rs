@@ -1,6 +1,6 @@
 //! `quorate pki revoke`: revokes the name of an operator or a connected system in `ca.pem`.
 //!
-//! The certificates that the directory knows also enter the revocation lists, which are all that gateways before 1.1.0 read.
+//! The certificates that the directory knows also enter the revocation lists.
 
 use std::path::PathBuf;
 

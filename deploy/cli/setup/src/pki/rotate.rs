@@ -341,17 +341,9 @@ fn has_unused_authority(dir: &ClusterDir) -> Result<bool, Failure> {
 
 fn longest_session(dir: &ClusterDir) -> Result<SignedDuration, Failure> {
     let mut seconds = None;
-    for path in dir
-        .bundles()?
-        .iter()
-        .map(|it| it.join(GATEWAY_FILE))
-        .filter(|it| it.exists())
-    {
-        seconds = seconds.max(Some(
-            config::load::<GatewayFile>(&path)?
-                .value
-                .session_lifetime_seconds,
-        ));
+    for path in dir.in_bundles(GATEWAY_FILE)? {
+        let gateway = config::load::<GatewayFile>(&path)?.value;
+        seconds = seconds.max(Some(gateway.session_lifetime_seconds));
     }
     let seconds = u32::try_from(seconds.unwrap_or(gateway::twelve_hours())).unwrap_or(u32::MAX);
     Ok(SignedDuration::from_secs(seconds.into()))

@@ -178,8 +178,7 @@ fn bundles_without(old: &ClusterDir, without: &[String]) -> Result<Vec<Bundle>, 
     }
     let mut paths = old.bundles()?;
     paths.retain(|path| !without.contains(&files::name_of(path)));
-    let bundles = paths.iter().map(|path| Bundle::from_directory(path));
-    bundles.collect()
+    Bundle::read_all(&paths)
 }
 
 /// A note if the set of nodes has changed since the founding. No backup says which nodes were removed, and their bundles may be left.

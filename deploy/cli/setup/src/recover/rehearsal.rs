@@ -13,6 +13,7 @@ use std::{
 
 use clap::Args;
 use quorate_archive::restore::report::{self, Restored};
+use quorate_client::public::PublicReader;
 use quorate_common::{
     context_file,
     exit::{Exit, Failure},
@@ -22,11 +23,8 @@ use quorate_common::{
         time::{self, Span},
     },
 };
+use quorate_link::Env;
 use serde_json::json;
-use tokio::{
-    io::{AsyncReadExt as _, AsyncWriteExt as _},
-    net::TcpStream,
-};
 
 use self::{layout::Layout, stage::Stage};
 use super::{
@@ -40,6 +38,8 @@ use crate::{
 };
 
 const CLUSTER_ID: &str = "rehearsal";
+
+const PAGE_TIME_MAX: Duration = Duration::from_secs(30);
 
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Options of a rehearsal")]
@@ -106,7 +106,7 @@ async fn rehearse(recoverer: &Recoverer<'_>, stage: &mut Stage) -> Result<Exit, 
         .warnings
         .extend(terminal.clone().and_then(Result::err));
     let tills = match prepared.layout.tills {
-        Some(address) => Some(serves_page(address).await),
+        Some(address) => Some(serves_page(address, env).await),
         None => None,
     };
     let max_loss = recoverer.args.rehearsal.max_loss;
@@ -214,15 +214,10 @@ async fn try_terminal(recoverer: &Recoverer<'_>, dir: &ClusterDir) -> Option<Res
     Some(served.await.map_err(warning))
 }
 
-async fn serves_page(address: SocketAddr) -> bool {
-    let status = async {
-        let mut stream = TcpStream::connect(address).await?;
-        let request = format!("GET / HTTP/1.1\r\nHost: {address}\r\nConnection: close\r\n\r\n");
-        stream.write_all(request.as_bytes()).await?;
-        let mut status = [0; 12];
-        stream.read_exact(&mut status).await.map(|_| status)
-    };
-    status.await.is_ok_and(|it| it == *b"HTTP/1.1 200")
+async fn serves_page(address: SocketAddr, env: &Env) -> bool {
+    let mut browser = PublicReader::new(address.to_string(), env.clone());
+    let page = browser.get("/", PAGE_TIME_MAX).await;
+    page.is_ok_and(|page| page.status.is_success())
 }
 
 fn print(

@@ -33,11 +33,10 @@ pub(super) struct Source {
 
 /// The archive of the options, or else that of the directory's archiver, with its credentials.
 pub(super) fn open(args: &RecoverArgs, old: &ClusterDir, env: &Env) -> Result<Archive, Failure> {
-    let mut bundles = old.bundles()?.into_iter();
-    let bundle = bundles.find(|it| it.join(ARCHIVER_FILE).exists());
-    let place = match (&args.from, &bundle) {
+    let config = old.in_bundles(ARCHIVER_FILE)?.into_iter().next();
+    let place = match (&args.from, &config) {
         (Some(place), _) => place.clone(),
-        (None, Some(bundle)) => config::load::<ArchiverFile>(&bundle.join(ARCHIVER_FILE))?.place(),
+        (None, Some(config)) => config::load::<ArchiverFile>(config)?.place(),
         (None, None) => {
             return Err(Failure::usage("the directory has no archiver")
                 .next("name the place of the backups with --from"));
@@ -56,9 +55,9 @@ pub(super) fn open(args: &RecoverArgs, old: &ClusterDir, env: &Env) -> Result<Ar
     }
     let key = args.key.clone();
     let key = key.unwrap_or_else(|| Secret::BackupKey.path(old));
-    match bundle {
-        Some(bundle) => {
-            let variables = bundle.join(ARCHIVER_VARIABLES_FILE);
+    match config {
+        Some(config) => {
+            let variables = config.with_file_name(ARCHIVER_VARIABLES_FILE);
             place::open_with_environment_file(&place, &key, &variables, env)
         }
         None => place::open(&place, &key, env),

@@ -13,7 +13,7 @@ use super::{Heritage, edit};
 use crate::{
     cluster_dir::{
         CLUSTER_FILE, CONTEXT_FILE, MACHINES,
-        authority::{self, Issuer, KEY_FILE, TRUST_FILE},
+        authority::{self, Issuer},
         bundle::{
             ARCHIVER_FILE, Bundle, CONSOLE_FILE, GATEWAY_FILE, LABEL_FILE, Label, NODE_FILE,
             PUBLIC_GATEWAY_FILE,
@@ -37,8 +37,6 @@ pub(crate) fn with_same_machines(
     let (ca, mut tree) = (&heritage.authority, Tree::default());
     let nodes = nodes(&bundles)?;
     let cluster = cluster_text(&bundles, ca.cluster_id(), &nodes, shards)?;
-    tree.add(TRUST_FILE, ca.cert_pem());
-    tree.add(KEY_FILE, ca.key_pem());
     tree.add_tree(Path::new(SECRETS), heritage.secrets.files());
     tree.add(CLUSTER_FILE, &cluster);
     let mut issuer = Issuer::new(
@@ -54,10 +52,7 @@ pub(crate) fn with_same_machines(
         files.add(LABEL_FILE, Label::new_text(&label.machine, &label.ssh, env));
         tree.add_tree(&Path::new(MACHINES).join(&label.machine), files);
     }
-    authority::add_first_operator(first_operator(heritage)?, context, &mut issuer, &mut tree)?;
-    for certificate in issuer.issued {
-        tree.add(authority::record_path(&certificate), certificate.pem());
-    }
+    issuer.finish(first_operator(heritage)?, context, &mut tree)?;
     Ok(tree)
 }
 

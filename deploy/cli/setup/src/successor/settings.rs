@@ -49,9 +49,7 @@ const OF_MACHINES: [&str; 17] = [
 /// Each process gets the settings of the old one on the machine of the same name, or else of the first of its kind. Returns what was
 /// taken over, and what the inventory has changed.
 pub(super) fn carry_over(old: &ClusterDir, tree: &mut Tree) -> Result<Vec<String>, Failure> {
-    let bundles = old.bundles()?.into_iter();
-    let bundles = bundles.map(|path| Bundle::from_directory(&path));
-    let bundles = bundles.collect::<Result<Vec<_>, _>>()?;
+    let bundles = Bundle::read_all(&old.bundles()?)?;
     let mut notes = BTreeSet::new();
     for (name, path) in CONFIG_FILES
         .iter()

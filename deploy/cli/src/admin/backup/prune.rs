@@ -50,8 +50,7 @@ pub(super) async fn run(args: &PruneArgs, output: Output, env: &Env) -> Result<E
         "oldest_kept": utc(pruned.oldest_kept_ms),
         "versions_remain": pruned.versions_remain,
     });
-    output.print(&result, |painter| text(&pruned, args.dry_run, painter))?;
-    Ok(Exit::Ok)
+    output.show(&result, |painter| text(&pruned, args.dry_run, painter))
 }
 
 fn text(pruned: &Pruned, dry_run: bool, painter: Painter) -> String {

@@ -13,36 +13,28 @@ use quorate_common::{
 };
 use quorate_proto::{admin::IssueCardsRequest, program::Program, v1::CitizenId};
 use quorate_tables::{
-    BadLine, Dialect, Findings, Sheets, TableError,
+    Findings, TableError,
     register::{self, RegisterContext},
 };
-use serde_json::json;
+use serde::Serialize;
 use tokio::sync::{mpsc, oneshot};
 
 use super::{IssueArgs, lacks_class, too_few_cards};
-use crate::admin::register::import::scheme;
+use crate::admin::{left_out::LeftOut, register::import::scheme};
 
 /// Holders in one request: half of what the contract allows. Each request is one entry of the audit log.
 const HOLDERS_AT_ONCE: usize = 500;
 
-/// Lines that were left out and are listed as text.
-const BAD_LINES_LISTED: usize = 20;
-
-/// Refusals by the gateway that are kept for JSON. Further ones are counted.
-const REFUSALS_KEPT: usize = 10_000;
-
 /// The line of a holder in the table, and their ID.
 type Holder = (u64, CitizenId);
 
-#[derive(Default)]
+#[derive(Default, Serialize)]
 struct Tally {
     issued: u64,
     without_class: u64,
-    left_out: Vec<BadLine>,
-    left_out_count: usize,
-    dialect: Dialect,
-    notes: Vec<String>,
-    sheets: Sheets,
+    files: Vec<String>,
+    #[serde(flatten)]
+    left_out: LeftOut,
 }
 
 pub(super) async fn run(
@@ -90,7 +82,7 @@ pub(super) async fn run(
                 tally.issued += 1;
                 tally.without_class += u64::from(lacks_class(&card, program));
             } else {
-                tally.refuse(line, card.error);
+                tally.left_out.add(line, "id", card.error);
             }
         }
         ticker.set_position(tally.issued);
@@ -99,36 +91,23 @@ pub(super) async fn run(
     let findings = findings.await;
     let findings =
         findings.map_err(|_| Failure::unexpected("the reader of the table has failed"))?;
-    tally.add(findings.map_err(|error| Failure::usage(format!("{}: {error}", table.display())))?);
+    let unreadable = |error| Failure::usage(format!("{}: {error}", table.display()));
+    tally.left_out.note(findings.map_err(unreadable)?);
     if tally.without_class > 0 {
         let holders = counted_as(tally.without_class, "holder has", "holders have");
         let effect =
             format!("{holders} no class in the register, so their cards would buy nothing");
         args.register.confirm(&effect, program, context)?;
     }
-    let names = if tally.issued > 0 {
+    let mut exit = Exit::Usage;
+    if tally.issued > 0 {
         files.finish()?;
-        names
-    } else {
-        Vec::new()
-    };
-    let mut value = json!({
-        "issued": tally.issued,
-        "without_class": tally.without_class,
-        "files": names,
-        "left_out": tally.left_out,
-        "left_out_count": tally.left_out_count,
-        "dialect": tally.dialect,
-        "notes": tally.notes,
-    });
-    if !tally.sheets.is_empty() {
-        value["sheets"] = json!(tally.sheets);
+        (tally.files, exit) = (names, tally.left_out.exit());
     }
     context
         .output
-        .print(&value, |painter| tally.render(&names, painter))?;
-    let is_complete = tally.issued > 0 && tally.left_out_count == 0;
-    Ok(if is_complete { Exit::Ok } else { Exit::Usage })
+        .print(&tally, |painter| tally.render(painter))?;
+    Ok(exit)
 }
 
 type Read = oneshot::Receiver<Result<Findings, TableError>>;
@@ -145,7 +124,7 @@ fn read(
     let source = args.sheets.choose(args.table.open(table)?);
     let source = source.buffered().map_err(unreadable)?;
     let program = program.clone();
-    let now_ms = context.file.on_cluster_clock(&context.env).unix_ms();
+    let now_ms = context.now_ms();
     let first_pass = RegisterContext {
         program: &program,
         scheme: &scheme,
@@ -180,49 +159,20 @@ fn read(
 }
 
 impl Tally {
-    fn refuse(&mut self, line: u64, message: String) {
-        self.left_out_count += 1;
-        if self.left_out.len() < REFUSALS_KEPT {
-            let column = "id";
-            self.left_out.push(BadLine {
-                line,
-                column,
-                message,
-            });
-        }
-    }
-
-    fn add(&mut self, findings: Findings) {
-        self.notes = findings.notes();
-        self.dialect = findings.dialect;
-        self.sheets = findings.sheets;
-        self.left_out_count += findings.bad_count;
-        self.left_out.extend(findings.bad_lines);
-        self.left_out.sort_by_key(|bad| bad.line);
-    }
-
-    fn render(&self, files: &[String], painter: Painter) -> String {
+    fn render(&self, painter: Painter) -> String {
         let mut lines = vec![if self.issued == 0 {
             painter.paint(Style::Bad, "no card was issued: the table has no valid ID")
         } else {
             let cards = counted_as(self.issued, "card is", "cards are");
-            painter.paint(Style::Good, &format!("{cards} in {}", files.join(" and ")))
+            painter.paint(
+                Style::Good,
+                &format!("{cards} in {}", self.files.join(" and ")),
+            )
         }];
         if self.without_class > 0 {
             let count = thousands(self.without_class);
             lines.push(format!("holders without a class in the register: {count}"));
         }
-        lines.push(self.dialect.to_string());
-        lines.extend(self.notes.iter().map(|note| format!("note: {note}")));
-        if self.left_out_count > 0 {
-            let count = thousands(self.left_out_count as u64);
-            lines.push(painter.paint(Style::Bad, &format!("lines without a card: {count}")));
-        }
-        let listed = self.left_out.iter().take(BAD_LINES_LISTED);
-        lines.extend(listed.map(|bad| format!("  {}", self.sheets.describe(bad))));
-        if self.left_out_count > BAD_LINES_LISTED {
-            lines.push("  `-o json` lists more".to_owned());
-        }
-        lines.join("\n")
+        self.left_out.render(lines, painter)
     }
 }

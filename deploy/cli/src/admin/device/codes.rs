@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use clap::{ArgGroup, Args};
-use quorate_client::{AdminClient, Operator};
+use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -16,10 +16,7 @@ use quorate_common::{
     },
 };
 use quorate_proto::{
-    admin::{
-        CodeOrder, IssueEnrollmentCodeRequest, IssueEnrollmentCodeResponse,
-        IssueEnrollmentCodesRequest, ReportTillsRequest, SiteEnrollmentCodes,
-    },
+    admin::{CodeOrder, IssueEnrollmentCodesRequest, ReportTillsRequest, SiteEnrollmentCodes},
     ids::SiteCode,
     limits::{
         CODE_DAYS_DEFAULT, CODE_DAYS_MAX, CODE_SITES_MAX, ENROLLED_WITH_CODE_MAX, TILL_NUMBER_MAX,
@@ -29,7 +26,7 @@ use quorate_setup::code_files::{self, CodeFiles, TillUrl};
 use quorate_tables::tills::{self, SiteLine};
 use serde::Serialize;
 
-use super::table_of_sites::{self, LeftOut};
+use crate::admin::left_out::{self, LeftOut};
 
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct CodeArgs {
@@ -121,48 +118,24 @@ struct Tally {
 }
 
 pub(super) async fn one(args: CodeArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let (site_code, number) = (args.site.to_string(), args.till.unwrap_or(0));
-    let answer = match args.days {
-        // Clusters of every version have this call.
-        None => {
-            let request = IssueEnrollmentCodeRequest { site_code, number };
-            context
-                .change(request, AdminClient::issue_enrollment_code)
-                .await?
-        }
-        Some(days) => {
-            let order = CodeOrder {
-                site_code,
-                tills: 0,
-                number,
-            };
-            one_for(order, days, context).await?
-        }
+    let order = CodeOrder {
+        site_code: args.site.to_string(),
+        tills: 0,
+        number: args.till.unwrap_or(0),
     };
-    context.output.print_message(&answer, |painter| {
+    let request = IssueEnrollmentCodesRequest {
+        sites: vec![order],
+        days: args.days.unwrap_or(0).into(),
+    };
+    let issued = context.change(request, AdminClient::issue_enrollment_codes);
+    let mut site = issued.await?.sites.pop().ok_or_else(too_few_answers)?;
+    let refused = || Failure::usage(format!("site {}: {}", args.site, site.error));
+    let answer = site.codes.pop().ok_or_else(refused)?;
+    context.show(&answer, |painter| {
         let until = time::short(answer.expires_at, &context.time_zone);
         let code = painter.paint(Style::Strong, &answer.code);
         format!("{code}\nfor {}, once, until {until}; --till names another till, or prints this code again", answer.device_id)
-    })?;
-    Ok(Exit::Ok)
-}
-
-async fn one_for(
-    order: CodeOrder,
-    days: u16,
-    context: &CliContext,
-) -> Result<IssueEnrollmentCodeResponse, Failure> {
-    let request = IssueEnrollmentCodesRequest {
-        sites: vec![order],
-        days: days.into(),
-    };
-    let mut answer = context
-        .change(request, AdminClient::issue_enrollment_codes)
-        .await?;
-    let mut site = answer.sites.pop().ok_or_else(too_few_answers)?;
-    site.codes
-        .pop()
-        .ok_or_else(|| Failure::usage(format!("site {}: {}", site.site_code, site.error)))
+    })
 }
 
 pub(super) async fn many(args: CodesArgs, context: &CliContext) -> Result<Exit, Failure> {
@@ -198,11 +171,11 @@ async fn issue(
     let mut lines = match &args.from {
         Some(path) => {
             let (lines, left_out) =
-                table_of_sites::read(path, &args.sheets, &args.table, context, tills::read_orders)?;
+                left_out::read_sites(path, &args.sheets, &args.table, context, tills::read_orders)?;
             tally.left_out = left_out;
             lines
         }
-        None => all_sites(&operator, context).await?,
+        None => all_sites(context).await?,
     };
     tally.sites_equipped = lines.extract_if(.., |it| it.number == Some(0)).count() as u64;
     let bar = progress::counter("sites", lines.len() as u64, context.output);
@@ -241,12 +214,8 @@ async fn issue(
 }
 
 /// By code. The shards are asked, because the gateway's own list may lack a site that was imported a moment ago.
-async fn all_sites(operator: &Operator, context: &CliContext) -> Result<Vec<SiteLine>, Failure> {
-    let pages = operator.pages(
-        ReportTillsRequest {},
-        AdminClient::report_tills,
-        context.full_read_time_limit(),
-    );
+async fn all_sites(context: &CliContext) -> Result<Vec<SiteLine>, Failure> {
+    let pages = context.pages(ReportTillsRequest {}, AdminClient::report_tills);
     let (mut pages, mut lines) = (pages.await?, Vec::new());
     while let Some(page) = pages.next().await? {
         for site in page.sites {
@@ -282,7 +251,7 @@ impl Tally {
             .chain(self.first_expiry)
             .min_by_key(|it| it.seconds);
         if !site.error.is_empty() {
-            self.left_out.add(line, &site.error);
+            self.left_out.add_site(line, &site.error);
         } else if site.closed {
             self.sites_closed += 1;
         } else if site.codes.is_empty() {
@@ -297,12 +266,10 @@ impl Tally {
         if self.codes == 0 && cause.exit != Exit::Unknown {
             return cause;
         }
-        let what = format!(
-            "no file was written, but {} or more codes are open: {}",
-            thousands(self.codes),
-            cause.what
-        );
-        Failure { what, ..cause }
+        let codes = thousands(self.codes);
+        let effect = format!("no file was written, but {codes} or more codes are open");
+        cause
+            .with_effect(&effect)
             .next("run it again: it prints the same codes, and adds only those that are missing")
     }
 

@@ -19,7 +19,7 @@ use quorate_proto::{
 use quorate_tables::tills::{self, SiteLine};
 use serde::Serialize;
 
-use super::table_of_sites::{self, LeftOut};
+use crate::admin::left_out::{self, LeftOut};
 
 /// Registered tills that are named as text.
 const REGISTERED_LISTED: usize = 20;
@@ -71,7 +71,7 @@ pub(super) async fn run(args: WithdrawArgs, context: &CliContext) -> Result<Exit
         number: args.till,
     }));
     if let Some(path) = &args.from {
-        (lines, tally.left_out) = table_of_sites::read(
+        (lines, tally.left_out) = left_out::read_sites(
             path,
             &args.sheets,
             &args.table,
@@ -115,7 +115,7 @@ pub(super) async fn run(args: WithdrawArgs, context: &CliContext) -> Result<Exit
                 .iter()
                 .any(|it| it == line.site.as_str())
             {
-                tally.left_out.add(line, table_of_sites::NO_SUCH_SITE);
+                tally.left_out.add_site(line, left_out::NO_SUCH_SITE);
                 answered += 1;
             }
         }

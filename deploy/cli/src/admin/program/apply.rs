@@ -10,12 +10,11 @@ use quorate_common::{
     ui::{json, output::Style, progress},
 };
 use quorate_policy::{
-    Review, Warning,
+    Review,
     stored::{self, Stored},
 };
 use quorate_proto::{
     admin::{GetStatusRequest, ProgramStatus},
-    ids::ProgramId,
     program::Program,
 };
 
@@ -63,9 +62,8 @@ impl<'a> Put<'a> {
         if let Some(at_once) = preview.effect.warning() {
             warnings.add(at_once);
         }
-        let versions = (before.find(id), self.program);
         let put = stored::put(
-            versions,
+            self.program,
             self.expected_version,
             self.now || preview.effect.needs_now(),
             &operator,
@@ -74,27 +72,21 @@ impl<'a> Put<'a> {
         let put = put.await?;
         if put.awaits_approval != 0 {
             let result = warnings.added_to(preview.added_to(json::value(&put)));
-            context.output.print(&result, |painter| {
+            return context.output.show(&result, |painter| {
                 painter.paint(Style::Warning, &awaits(put.awaits_approval))
-            })?;
-            return Ok(Exit::Ok);
+            });
         }
 
         let status = await_shards(id.as_str(), put.version, &operator, context).await?;
-        check_period(self.program, context).await?;
-        check_extended(self.program, context).await?;
         let is_new = before.find(id).is_none();
         let mut default = before.default;
         if is_new {
             default = Stored::read(context).await?.default;
-            if let Some(former) = before.default.filter(|_| default == Some(id)) {
-                warnings.add(taken_over(id, former));
-            }
         }
         let mut result = warnings.added_to(preview.added_to(json::value(&status)));
         result["unchanged"] = put.unchanged.into();
         result["default_program"] = default.map(|id| id.to_string()).into();
-        context.output.print(&result, |painter| {
+        context.output.show(&result, |painter| {
             let version = put.version;
             let headline = if put.unchanged {
                 format!("program {id} is as it was: version {version}")
@@ -110,50 +102,8 @@ impl<'a> Put<'a> {
                 );
             }
             text
-        })?;
-        Ok(Exit::Ok)
+        })
     }
-}
-
-/// A gateway of an earlier release drops `erase_after_days` without a word.
-async fn check_period(program: &Program, context: &CliContext) -> Result<(), Failure> {
-    let (id, wanted) = (program.id(), program.erase_after_days());
-    if wanted.is_some()
-        && Stored::read(context)
-            .await?
-            .get(id)?
-            .erase_after_days()
-            .is_none()
-    {
-        let what =
-            format!("program {id} is applied, but the gateway does not know `erase_after_days`");
-        return Err(Failure::usage(what).next("finish the upgrade, and apply the file again"));
-    }
-    Ok(())
-}
-
-/// It drops the keys of extended programs too, such as `cards`.
-async fn check_extended(program: &Program, context: &CliContext) -> Result<(), Failure> {
-    if !program.is_extended() {
-        return Ok(());
-    }
-    let (id, stored) = (program.id(), Stored::read(context).await?);
-    let stored = stored.get(id)?;
-    // The only rules with `allow` may have ended long ago, and are then left out.
-    if stored.is_extended() || !program.without_ended_rules(stored, i64::MAX).is_extended() {
-        return Ok(());
-    }
-    let what = format!(
-        "program {id} is applied without its extended keys, which the gateway does not know"
-    );
-    Err(Failure::usage(what).next("finish the upgrade, and apply the file again"))
-}
-
-fn taken_over(id: ProgramId, former: ProgramId) -> Warning {
-    Warning::new(format!(
-        "{id} has replaced {former} as the default program: before cluster version 3, that is the first by id. Finish the \
-         upgrade, and run `quorate admin program default {former}`"
-    ))
 }
 
 /// Waits until every shard has this version.

@@ -49,7 +49,7 @@ pub(super) async fn list(context: &CliContext) -> Result<Exit, Failure> {
         }
         texts.push(text);
     }
-    context.output.print(&result, |painter| {
+    context.output.show(&result, |painter| {
         let rule = match answer.approval_required {
             true => "a second operator must approve changes of programs",
             false => "one operator may change programs",
@@ -62,8 +62,7 @@ pub(super) async fn list(context: &CliContext) -> Result<Exit, Failure> {
             format!("{}\n{text}", painter.paint(Style::Strong, &headline))
         });
         changes.collect::<Vec<_>>().join("\n\n")
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 fn description(change: &PendingChange, stored: &Stored) -> Result<String, Failure> {
@@ -100,20 +99,16 @@ pub(super) async fn approve(args: ChangeArgs, context: &CliContext) -> Result<Ex
     let answer = context.change(request, AdminClient::approve_change).await?;
     context
         .output
-        .print(&shown(json::value(&answer)), |painter| {
+        .show(&shown(json::value(&answer)), |painter| {
             painter.paint(Style::Good, &format!("change {number} is made"))
-        })?;
-    Ok(Exit::Ok)
+        })
 }
 
 pub(super) async fn discard(args: ChangeArgs, context: &CliContext) -> Result<Exit, Failure> {
     let ChangeArgs { number } = args;
     let request = DiscardChangeRequest { number };
     let answer = context.change(request, AdminClient::discard_change).await?;
-    context.output.print_message(&answer, |painter| {
-        painter.paint(Style::Good, &format!("change {number} is discarded"))
-    })?;
-    Ok(Exit::Ok)
+    context.done(&answer, &format!("change {number} is discarded"))
 }
 
 pub(super) async fn require(
@@ -125,7 +120,7 @@ pub(super) async fn require(
     let answer = context
         .change(request, AdminClient::require_approval)
         .await?;
-    context.output.print_message(&answer, |painter| {
+    context.show(&answer, |painter| {
         match (answer.awaits_approval, required) {
             (0, true) => painter.paint(
                 Style::Good,
@@ -134,8 +129,7 @@ pub(super) async fn require(
             (0, false) => painter.paint(Style::Good, "one operator may change programs"),
             (number, _) => painter.paint(Style::Warning, &awaits(number)),
         }
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 /// What must happen to a change that is not made yet.

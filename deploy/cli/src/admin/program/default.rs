@@ -16,14 +16,13 @@ use super::{approval::awaits, warnings::Warnings};
 pub(super) async fn show(context: &CliContext) -> Result<Exit, Failure> {
     let default = Stored::read(context).await?.default;
     let result = json!({ "default_program": default.map(|id| id.to_string()) });
-    context.output.print(&result, |_| match default {
+    context.output.show(&result, |_| match default {
         Some(id) => format!(
             "the default program is {id}{}",
             other_in_context(id, context)
         ),
         None => "there is no program; the first that is applied becomes the default".to_owned(),
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 pub(super) async fn set(
@@ -60,7 +59,7 @@ pub(super) async fn set(
         0 => id.as_str().into(),
         _ => answer.previous.as_str().into(),
     };
-    context.output.print(&result, |painter| {
+    context.output.show(&result, |painter| {
         if answer.awaits_approval != 0 {
             return painter.paint(Style::Warning, &awaits(answer.awaits_approval));
         }
@@ -73,8 +72,7 @@ pub(super) async fn set(
             )
         };
         painter.paint(Style::Good, &headline) + &other_in_context(id, context)
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 /// A further line if the commands of this context use another program than the default.

@@ -34,12 +34,11 @@ pub(super) async fn run(args: &RemoveArgs, context: &CliContext) -> Result<Exit,
         program: id.to_string(),
     };
     let answer = context.change(request, AdminClient::remove_program).await?;
-    context.output.print_message(&answer, |painter| {
+    context.show(&answer, |painter| {
         if answer.awaits_approval != 0 {
             return painter.paint(Style::Warning, &awaits(answer.awaits_approval));
         }
         painter.paint(Style::Good, &format!("program {id} is removed"))
             + "\n  the shards erase its records now; backups keep them until they are pruned"
-    })?;
-    Ok(Exit::Ok)
+    })
 }

@@ -61,7 +61,7 @@ pub(super) async fn run(args: CountArgs, context: &CliContext) -> Result<Exit, F
         ..CountRegisterRequest::default()
     };
     let counts = count(request, None, context).await?;
-    context.output.print(&counts, |painter| {
+    context.output.show(&counts, |painter| {
         let holders = counted(counts.holders(), "holder");
         let headline = format!("the register of {} has {holders}", program.id());
         let rows = counts.classes.iter().map(|it| {
@@ -79,8 +79,7 @@ pub(super) async fn run(args: CountArgs, context: &CliContext) -> Result<Exit, F
             table(head, &[1, 2, 3, 4], rows),
         );
         format!("{headline}\n{rows}{}", not_moved.unwrap_or_default())
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 /// Reads the whole register. With a `scheme`, it leaves out the rows that are known to have another.
@@ -96,19 +95,12 @@ pub(super) async fn count(
         let part = context
             .admin(request.clone(), AdminClient::count_register)
             .await?;
-        // A gateway of 1.0.0 knows no schemes.
-        let classes = if part.classes_by_scheme.is_empty() {
-            part.classes
-        } else {
-            part.classes_by_scheme
-        };
         let is_wanted = |it: &ClassCount| {
             it.id_scheme.is_empty() || scheme.is_none_or(|own| own == it.id_scheme)
         };
-        classes
-            .into_iter()
-            .filter(is_wanted)
-            .for_each(|it| counts.add(it));
+        for class in part.classes_by_scheme.into_iter().filter(is_wanted) {
+            counts.add(class);
+        }
         for slip in part.flagged_slips {
             if counts.slips.len() < UNDO_SLIPS_LISTED_MAX && !counts.slips.contains(&slip) {
                 counts.slips.push(slip);

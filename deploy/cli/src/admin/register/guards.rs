@@ -48,8 +48,7 @@ pub(super) async fn run(args: GuardsArgs, context: &CliContext) -> Result<Exit, 
         let set = context.change(request, AdminClient::set_import_guards);
         guards = in_force(set.await?.guards);
     }
-    context.output.print_message(&guards, |_| render(&guards))?;
-    Ok(Exit::Ok)
+    context.show(&guards, |_| render(&guards))
 }
 
 /// A cluster in which no operator has chosen a share has the default guards.

@@ -40,7 +40,7 @@ pub(super) async fn list(args: ImportsArgs, context: &CliContext) -> Result<Exit
         ..ListImportsRequest::default()
     };
     let answer = context.admin(request, AdminClient::list_imports).await?;
-    context.output.print_message(&answer, |_| {
+    context.show(&answer, |_| {
         if answer.imports.is_empty() {
             return format!(
                 "no file with a number was imported into the register of {}",
@@ -85,8 +85,7 @@ pub(super) async fn list(args: ImportsArgs, context: &CliContext) -> Result<Exit
             "file",
         ];
         table(head, &[0, 5, 6, 7, 8], rows)
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 /// Repeats a call that ends holders or undoes an import, until it has seen the whole register.

@@ -18,10 +18,7 @@ use quorate_common::{
     process,
     sheet_args::SheetArgs,
     table_args::TableArgs,
-    ui::{
-        output::{counted, counted_as},
-        time,
-    },
+    ui::{output::counted_as, time},
 };
 use quorate_proto::{
     admin::{
@@ -127,7 +124,7 @@ pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, 
     let source = source.map_err(|error| unreadable(path, &error))?;
     let program = super::with_register(context.program(args.program)?, context).await?;
     let history = register_import::history(&program, context).await?;
-    let now_ms = context.file.on_cluster_clock(&context.env).unix_ms();
+    let now_ms = context.now_ms();
     let dated = args.dated.unwrap_or_else(|| day_of(path, &program, now_ms));
     let file = RegisterFile {
         path: path.clone(),
@@ -144,7 +141,6 @@ pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, 
             context,
             file,
             dated: dated.to_string(),
-            accepts_additions: history.as_ref().is_some_and(|it| it.accepts_additions),
         },
         args: &args,
         done: Pass::default(),
@@ -161,11 +157,7 @@ pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, 
         .output
         .print(report, |painter| report.render(painter))?;
     let is_held_up = report.would_stop.is_some() || report.awaits_approval;
-    Ok(if report.left_out_count == 0 && !is_held_up {
-        Exit::Ok
-    } else {
-        Exit::Usage
-    })
+    Ok(Exit::complete(report.left_out_count == 0 && !is_held_up))
 }
 
 /// The scheme of the IDs in a file.
@@ -192,13 +184,10 @@ pub(in crate::admin) fn scheme(
 }
 
 impl Run<'_> {
-    async fn import(&mut self, history: Option<ListImportsResponse>) -> Result<(), Failure> {
-        let Some(mut history) = history else {
-            return self.import_unnumbered().await;
-        };
+    async fn import(&mut self, mut history: ListImportsResponse) -> Result<(), Failure> {
         let guards = super::guards::in_force(history.guards.take());
         let (imports, context) = (&history.imports, self.importer.context);
-        let now_ms = context.file.on_cluster_clock(&context.env).unix_ms();
+        let now_ms = context.now_ms();
         let origin = origin::inherit(&mut self.importer.file, &history, now_ms);
         let dated_by = self.recall(imports, guards.date_required).await?;
         let mut plan = self.importer.plan(self.ends_unlisted).await?;
@@ -278,26 +267,6 @@ impl Run<'_> {
         self.report.set_rows(&self.done);
         if stops.is_complete {
             self.end_lacking(&import, &stops, holders).await?;
-        }
-        Ok(())
-    }
-
-    async fn import_unnumbered(&mut self) -> Result<(), Failure> {
-        let args = self.args;
-        if args.complete || args.approve.is_some() {
-            let what = "--complete and --approve need cluster version 6";
-            return Err(Failure::usage(what).next("finish the upgrade of nodes and gateways first"));
-        }
-        let mut plan = Pass::default();
-        self.importer.write_unnumbered(true, &mut plan).await?;
-        self.note(&plan)?;
-        self.report.note_earlier_version();
-        self.decide(self.hazards_of_file(&plan), &plan)?;
-        if !args.dry_run {
-            self.importer
-                .write_unnumbered(false, &mut self.done)
-                .await?;
-            self.report.set_rows(&self.done);
         }
         Ok(())
     }
@@ -424,39 +393,19 @@ impl Run<'_> {
 
     /// Says how to continue, if any row may be in place.
     fn stopped_by(&self, cause: Failure) -> Failure {
-        let (rows, dated) = (counted(self.done.rows(), "row"), &self.importer.dated);
-        let (what, next) = match (self.report.number, self.done.last_line) {
-            (Some(number), _) => (
-                format!("import {number} stopped, and some or all of its rows may be in place"),
-                format!(
-                    "{}; `quorate admin register undo {number}` takes it back",
-                    cause
-                        .next
-                        .as_deref()
-                        .filter(|_| cause.exit == Exit::Usage)
-                        .unwrap_or("run it again, and it keeps its number")
-                ),
-            ),
-            (None, Some(line)) if !self.args.dry_run => (
-                format!("the import stopped after {rows}"),
-                format!(
-                    "run it again, or continue with --dated {dated} --from-line {}",
-                    line + 1
-                ),
-            ),
-            _ => return cause,
+        let Some(number) = self.report.number else {
+            return cause;
         };
+        let effect =
+            format!("import {number} stopped, and some or all of its rows may be in place");
+        let advice = cause.next.as_deref().filter(|_| cause.exit == Exit::Usage);
+        let advice = advice.unwrap_or("run it again, and it keeps its number");
+        let next = format!("{advice}; `quorate admin register undo {number}` takes it back");
         // The code for an outage would say that nothing was done.
-        let is_partly_done = cause.exit == Exit::Unavailable && self.done.rows() > 0;
-        Failure {
-            what: format!("{what}: {}", cause.what),
-            exit: if is_partly_done {
-                Exit::Unknown
-            } else {
-                cause.exit
-            },
-            ..cause
-        }
-        .next(next)
+        let exit = match cause.exit {
+            Exit::Unavailable if self.done.rows() > 0 => Exit::Unknown,
+            exit => exit,
+        };
+        Failure { exit, ..cause }.with_effect(&effect).next(next)
     }
 }

@@ -1,11 +1,9 @@
 //! One holder's row: `quorate admin register set`, `show`, `hold` and `release`.
 
-use std::time::Duration;
-
 use clap::Args;
 use jiff::civil::Date;
 use prost_types::Timestamp;
-use quorate_client::{AdminClient, NationalId, Operator};
+use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -17,15 +15,13 @@ use quorate_common::{
 };
 use quorate_proto::{
     admin::{
-        CorrectHolderRowRequest, CorrectRegisterRowRequest, CorrectRegisterRowResponse,
-        GetHolderRequest, GetHolderResponse, NextPermit, RegisterRow, RowAdditions, RowValues,
-        SetHoldRequest, SetRegisterRowRequest, SetRegisterRowResponse,
+        CorrectRegisterRowRequest, GetHolderResponse, NextPermit, RegisterRow, RowAdditions,
+        RowValues, SetHoldRequest,
     },
     limits::MEMBERS_MAX,
     program::Program,
     time::{timestamp, unix_ms},
 };
-use quorate_setup::register_import::unless_too_old;
 
 use super::with_register;
 use crate::counter::args::PersonArgs;
@@ -99,7 +95,7 @@ pub(crate) struct HoldArgs {
 pub(super) async fn set(args: SetArgs, context: &CliContext) -> Result<Exit, Failure> {
     let (id, program) = args.holder.read(context).await?;
     let program = with_register(program, context).await?;
-    let GetHolderResponse { row, read_at, .. } = holder(&id, &program, context).await?;
+    let GetHolderResponse { row, read_at, .. } = context.holder(&id, program.id()).await?;
     let before = match row.as_ref().filter(|row| row.dated_at.is_some()) {
         Some(row) => format!("before, it was:\n{}", facts(describe(Some(row), &program))),
         None => "note: the holder had no row before; if they should have had one, check the ID"
@@ -115,25 +111,22 @@ pub(super) async fn set(args: SetArgs, context: &CliContext) -> Result<Exit, Fai
         values: Some(args.row.applied_to(&row)),
         reason: args.reason.unwrap_or_default(),
         decided_at: Some(decided_at(read_at, row.dated_at)),
+        additions: args.row.additions(&row),
     };
-    let corrected = match args.row.additions(&row) {
-        None => correct(request, &context.operator()?, context.time_limit).await?,
-        additions => {
-            let extended = CorrectHolderRowRequest {
-                correction: Some(request),
-                additions,
-            };
-            context
-                .change(extended, AdminClient::correct_holder_row)
-                .await?
-        }
-    };
-    if corrected.is_outdated {
+    if request.additions.is_some() {
+        let operator = context.operator()?;
+        operator
+            .require_upgraded_gateways(context.time_limit)
+            .await?;
+    }
+    let answer = context
+        .change(request, AdminClient::correct_register_row)
+        .await?;
+    if answer.is_outdated {
         return Err(changed_meanwhile());
     }
-    let answer = SetRegisterRowResponse { row: corrected.row };
     let idle = answer.row.as_ref().and_then(|row| why_idle(row, &today));
-    context.output.print_message(&answer, |painter| {
+    context.show(&answer, |painter| {
         let headline = format!("the row is in the register of {}", program.id());
         let row = facts(describe(answer.row.as_ref(), &program));
         let idle = idle.map(|why| format!("\n{}", painter.paint(Style::Warning, why)));
@@ -142,8 +135,7 @@ pub(super) async fn set(args: SetArgs, context: &CliContext) -> Result<Exit, Fai
             painter.paint(Style::Good, &headline),
             idle.unwrap_or_default()
         )
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 /// A note if the holder does not have the row's class today. Dates in this form sort as texts.
@@ -158,39 +150,6 @@ fn why_idle(row: &RegisterRow, today: &str) -> Option<&'static str> {
     }
 }
 
-/// Makes a correction. A cluster before version 6 gets it as a call that has no order.
-pub(crate) async fn correct(
-    request: CorrectRegisterRowRequest,
-    operator: &Operator,
-    time_limit: Duration,
-) -> Result<CorrectRegisterRowResponse, Failure> {
-    let values = request.values.clone().unwrap_or_default();
-    let corrected = operator.change(
-        request.clone(),
-        AdminClient::correct_register_row,
-        time_limit,
-    );
-    let corrected = corrected.await.map_err(Failure::from);
-    // Such a cluster would drop these.
-    if !values.first_day().is_empty() || !values.feed_reference().is_empty() {
-        return corrected;
-    }
-    if let Some(answer) = unless_too_old(corrected)? {
-        return Ok(answer);
-    }
-    let request = SetRegisterRowRequest {
-        citizen: request.citizen,
-        program: request.program,
-        entitlement: Some((&values).into()),
-        reason: request.reason,
-    };
-    let set = operator.change(request, AdminClient::set_register_row, time_limit);
-    Ok(CorrectRegisterRowResponse {
-        row: set.await?.row,
-        is_outdated: false,
-    })
-}
-
 pub(super) async fn hold(
     args: HoldArgs,
     is_held: bool,
@@ -198,7 +157,7 @@ pub(super) async fn hold(
 ) -> Result<Exit, Failure> {
     let (id, program) = args.holder.read(context).await?;
     let program = with_register(program, context).await?;
-    let (before, decided_at) = match holder(&id, &program, context).await {
+    let (before, decided_at) = match context.holder(&id, program.id()).await {
         Ok(GetHolderResponse { row, read_at, .. }) => {
             let before = row.unwrap_or_default();
             let time = decided_at(read_at, before.hold_changed_at);
@@ -219,7 +178,7 @@ pub(super) async fn hold(
     if answer.is_outdated {
         return Err(changed_meanwhile());
     }
-    context.output.print_message(&answer, |painter| {
+    context.show(&answer, |painter| {
         let headline = match (is_held, before.is_held) {
             (true, _) => format!(
                 "the holder gets nothing under {} until they are released",
@@ -237,8 +196,7 @@ pub(super) async fn hold(
             painter.paint(Style::Good, &headline),
             note.unwrap_or_default()
         )
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 /// The ledger's time when the row was read, so that this machine's clock does not matter, and in any case after the stored time.
@@ -276,7 +234,7 @@ impl RowArgs {
         }
     }
 
-    /// `None`: the options need no call of cluster version 8.
+    /// `None`: the options change neither the own site nor the next permit.
     fn additions(&self, row: &RegisterRow) -> Option<RowAdditions> {
         let removes_next = self.no_next_permit && row.next_permit.is_some();
         let additions = RowAdditions {
@@ -290,30 +248,17 @@ impl RowArgs {
 pub(super) async fn show(args: PersonArgs, context: &CliContext) -> Result<Exit, Failure> {
     let (id, program) = args.read(context).await?;
     let program = with_register(program, context).await?;
-    let mut answer = holder(&id, &program, context).await?;
+    let mut answer = context.holder(&id, program.id()).await?;
     // It is about the row; `admin history` shows the rest.
     answer.balance = None;
-    context.output.print_message(&answer, |_| {
+    context.show(&answer, |_| {
         let row = answer.row.as_ref();
         let is_listed = row.is_some_and(|row| row.dated_at.is_some());
         let not = if is_listed { "" } else { "not " };
         let mut about = describe(row, &program);
         about.push(("class today", answer.holder_class.clone()));
         format!("{not}in the register of {}\n{}", program.id(), facts(about))
-    })?;
-    Ok(Exit::Ok)
-}
-
-async fn holder(
-    id: &NationalId,
-    program: &Program,
-    context: &CliContext,
-) -> Result<GetHolderResponse, Failure> {
-    let request = GetHolderRequest {
-        citizen: Some(id.to_message()),
-        program: program.id().to_string(),
-    };
-    context.admin(request, AdminClient::get_holder).await
+    })
 }
 
 /// Leaves out what the row does not have.

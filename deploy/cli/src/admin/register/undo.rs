@@ -77,10 +77,7 @@ struct Repeat {
 
 pub(super) async fn run(args: UndoArgs, context: &CliContext) -> Result<Exit, Failure> {
     let program = super::with_register(context.program(args.program)?, context).await?;
-    let imports = register_import::history(&program, context)
-        .await?
-        .unwrap_or_default()
-        .imports;
+    let imports = register_import::history(&program, context).await?.imports;
     let (zone, program, number) = (program.zone(), program.id().to_string(), args.number);
     let request = CountRegisterRequest {
         program: program.clone(),
@@ -128,11 +125,7 @@ pub(super) async fn run(args: UndoArgs, context: &CliContext) -> Result<Exit, Fa
     context.output.print(&undo, |painter| {
         undo.render(&program, number, zone, painter)
     })?;
-    Ok(if undo.forgotten == 0 {
-        Exit::Ok
-    } else {
-        Exit::Usage
-    })
+    Ok(Exit::complete(undo.forgotten == 0))
 }
 
 /// The rows that an import has changed, less those that this run or an earlier one has found.

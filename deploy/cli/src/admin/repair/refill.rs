@@ -11,11 +11,11 @@ use quorate_core::{
     codec,
     distrust::Reapplied,
     keys,
-    ledger::{RefillPlan, ShardFacts},
+    ledger::{RefillPlan, ShardMeta},
     limits::{RESTORED_BYTES, RESTORED_ROWS_MAX},
 };
 use quorate_proto::{
-    admin::{GetStatusRequest, LostShard, RefillShardRequest, lost_shard::Source},
+    admin::{LostShard, RefillShardRequest, lost_shard::Source},
     encoding,
     ids::{Epoch, RingPosition, ShardId},
     repair::Refill,
@@ -36,9 +36,7 @@ impl ArchivedShards {
         to: Option<Timestamp>,
         context: &CliContext,
     ) -> Result<Self, Failure> {
-        let status = context
-            .admin(GetStatusRequest {}, AdminClient::get_status)
-            .await?;
+        let status = context.status().await?;
         let target = RecoveryTarget {
             cluster_id: Some(status.cluster_id),
             to_ms: to.map(Timestamp::as_millisecond),
@@ -101,7 +99,7 @@ impl ArchivedShards {
                 .await
         };
         let bar = progress::ticker("rows sent", context.output);
-        let (mut rows, mut bytes, mut facts) = (Vec::new(), 0, ShardFacts::default());
+        let (mut rows, mut bytes, mut facts) = (Vec::new(), 0, ShardMeta::default());
         for (key, value) in replayed.rows(archived.shard) {
             if key == keys::facts(archived.shard) {
                 facts = codec::decode(value)

@@ -5,12 +5,12 @@ use std::time::Duration;
 use futures_util::future::{join, join_all};
 use quorate_client::AdminClient;
 use quorate_common::{context::CliContext, exit::Failure};
-use quorate_proto::admin::{GatewayState, GetStatusRequest, LostShard, PlanRepairRequest};
+use quorate_proto::admin::{GatewayState, LostShard, PlanRepairRequest};
 
 /// Whatever `--timeout` says. A gateway waits five seconds for a silent node, and the one that sees a majority has such a node.
 const ANSWER_TIME_MIN: Duration = Duration::from_secs(10);
 
-/// Returns warnings about the gateways that cannot be asked. Every release with repairs answers these calls.
+/// Returns warnings about the gateways that cannot be asked.
 ///
 /// # Errors
 /// A gateway sees a majority of one of these shards.
@@ -24,7 +24,7 @@ pub(super) async fn confirm(
         let request = PlanRepairRequest::default();
         operator.call(request, AdminClient::plan_repair, time_limit)
     });
-    let status = context.admin(GetStatusRequest {}, AdminClient::get_status);
+    let status = context.status();
     let (plans, status) = join(join_all(asked), status).await;
     let mut unasked = Vec::new();
     for ((address, _), plan) in gateways.iter().zip(plans) {

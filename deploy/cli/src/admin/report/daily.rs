@@ -1,7 +1,6 @@
 //! `quorate admin report daily`.
 
 use clap::Args;
-use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
@@ -18,7 +17,7 @@ use quorate_proto::{
 use super::{ReportArgs, print};
 use crate::{
     erased::Source,
-    rows::{Column, Kind, Row, number, text},
+    rows::{Column, Kind, Row, TABLE_ONLY, column, number, text},
 };
 
 #[derive(Args, Debug)]
@@ -33,22 +32,19 @@ pub(crate) struct DailyArgs {
 
 pub(super) async fn run(args: DailyArgs, context: &CliContext) -> Result<Exit, Failure> {
     let program = context.program(args.program)?;
-    let (args, operator) = (args.report, context.operator()?);
-    let coverage = args
-        .coverage(Source::Counts(program), &operator, context)
-        .await?;
+    let args = args.report;
+    let coverage = args.coverage(Source::Counts(program), context).await?;
     let [first_date, last_date] = args.dates(&coverage);
     let request = ReportDailyRequest {
         program: program.to_string(),
         first_date,
         last_date,
     };
-    let (method, time_limit) = (AdminClient::report_daily, context.full_read_time_limit());
     let stored = Stored::read(context).await?;
     let details = stored
         .find(program)
         .map_or_else(Vec::new, |it| daily::details(it, &[]));
-    let pages = operator.pages(request, method, time_limit).await?;
+    let pages = context.pages(request, AdminClient::report_daily).await?;
     let nothing = format!("nothing was sold or refused in the program {program}");
     let out = args
         .output(&coverage, context)?
@@ -85,72 +81,37 @@ fn cell(figure: Option<u64>) -> String {
 }
 
 impl Row for DailyCounts {
-    const COLUMNS: &'static [Column] = &[
-        text("date", 10),
-        text("region", 14),
-        text("type", 4),
-        number("online", 9),
-        number("units", 9),
-        number("paper", 7),
-        number("units", 7),
-        number("paper %", 7),
-        number("over", 5),
-        number("wrong ID", 8),
-        number("undone", 6),
-        number("denied", 8),
-        text("why", 30),
-        number("by check", 8),
-        number("irregular", 9),
+    #[rustfmt::skip]
+    const COLUMNS: &'static [Column<Self>] = &[
+        column("date", Kind::Date, |day: &Self| day.date.clone()).shown("date", 10),
+        text("region", |day| day.region.clone()),
+        text(TABLE_ONLY, |day: &Self| if day.region.is_empty() { "-".to_owned() } else { day.region.clone() }).shown("region", 14),
+        text("site_type", |day: &Self| day.site_type.clone()).shown("type", 4),
+        number("online_sales", |day: &Self| day.online_sales.to_string()).shown("online", 9),
+        number("online_units", |day: &Self| cell(units(day)[0])).shown("units", 9),
+        number("paper_sales", |day: &Self| day.paper_sales.to_string()).shown("paper", 7),
+        number("paper_units", |day: &Self| cell(units(day)[1])).shown("units", 7),
+        number(TABLE_ONLY, paper_percent).shown("paper %", 7),
+        number("over_quota_sales", |day: &Self| day.over_quota_sales.to_string()).shown("over", 5),
+        number("id_mismatches", |day: &Self| day.id_mismatches.to_string()).shown("wrong ID", 8),
+        number("voids", |day: &Self| day.voids.to_string()).shown("undone", 6),
+        number("voided_units", |day| cell(units(day)[2])),
+        number("denied", |day: &Self| denied(day).to_string()).shown("denied", 8),
+        text(TABLE_ONLY, |day: &Self| show::denials(&day.denials)).shown("why", 30),
+        number("denied_over_limit", |day| denied_for(day, DenialReason::OverLimit)),
+        number("denied_not_your_day", |day| denied_for(day, DenialReason::NotYourDay)),
+        number("denied_already_visited", |day| denied_for(day, DenialReason::AlreadyVisited)),
+        number("denied_program_closed", |day| denied_for(day, DenialReason::ProgramClosed)),
+        number("denied_site_type_not_allowed", |day| denied_for(day, DenialReason::SiteTypeNotAllowed)),
+        number("denied_proxy_not_allowed", |day| denied_for(day, DenialReason::ProxyNotAllowed)),
+        number("denied_quantity_too_large", |day| denied_for(day, DenialReason::QuantityTooLarge)),
+        number("denied_site_suspended", |day| denied_for(day, DenialReason::SiteSuspended)),
+        number("denied_id_scheme_not_accepted", |day| denied_for(day, DenialReason::IdSchemeNotAccepted)),
+        number("denied_checks", |day: &Self| day.denied_checks.to_string()).shown("by check", 8),
+        number(TABLE_ONLY, |day: &Self| day.irregular_sales.to_string()).shown("irregular", 9),
     ];
 
     const APPENDED: &'static [&'static str] = &["irregular_sales"];
-
-    /// One column for each reason, so that every day has the same columns.
-    fn csv_header() -> String {
-        let mut header = "date,region,site_type,online_sales,online_units,paper_sales,paper_units,\
-                          over_quota_sales,id_mismatches,voids,voided_units,denied"
-            .to_owned();
-        for reason in DenialReason::all() {
-            header.push_str(&format!(",denied_{}", reason.short_name().to_lowercase()));
-        }
-        header + ",denied_checks"
-    }
-
-    fn kind(column: &str) -> Kind {
-        match column {
-            "region" | "site_type" | "program" => Kind::Text,
-            "date" => Kind::Date,
-            _ => Kind::Number,
-        }
-    }
-
-    fn cells(&self, _: &TimeZone) -> Vec<String> {
-        let sales = self.online_sales + self.paper_sales;
-        let [online_units, paper_units, _] = units(self).map(cell);
-        vec![
-            self.date.clone(),
-            match self.region.is_empty() {
-                true => "-".to_owned(),
-                false => self.region.clone(),
-            },
-            self.site_type.clone(),
-            self.online_sales.to_string(),
-            online_units,
-            self.paper_sales.to_string(),
-            paper_units,
-            match sales {
-                0 => "-".to_owned(),
-                sales => format!("{:.1}", self.paper_sales as f64 * 100.0 / sales as f64),
-            },
-            self.over_quota_sales.to_string(),
-            self.id_mismatches.to_string(),
-            self.voids.to_string(),
-            denied(self).to_string(),
-            show::denials(&self.denials),
-            self.denied_checks.to_string(),
-            self.irregular_sales.to_string(),
-        ]
-    }
 
     fn detail(&self, column: &str) -> String {
         match column {
@@ -171,41 +132,43 @@ impl Row for DailyCounts {
     fn note(&self) -> String {
         daily::note(self)
     }
+}
 
-    fn csv(&self, _: &TimeZone) -> Vec<String> {
-        let mut cells = vec![
-            self.date.clone(),
-            self.region.clone(),
-            self.site_type.clone(),
-        ];
-        let [online_units, paper_units, voided_units] = units(self);
-        let counts = [
-            Some(self.online_sales),
-            online_units,
-            Some(self.paper_sales),
-            paper_units,
-            Some(self.over_quota_sales),
-            Some(self.id_mismatches),
-            Some(self.voids),
-            voided_units,
-            Some(denied(self)),
-        ];
-        let by_reason = DenialReason::all().map(|reason| {
-            let name = reason.as_str_name();
-            let found = self.denials.iter().find(|denials| denials.reason == name);
-            found.map_or(0, |denials| denials.count)
-        });
-        let denials = by_reason.chain([self.denied_checks]).map(Some);
-        cells.extend(counts.into_iter().chain(denials).map(cell));
-        cells
+fn denied_for(day: &DailyCounts, reason: DenialReason) -> String {
+    let mut denials = day.denials.iter();
+    let found = denials.find(|denials| denials.reason == reason.as_str_name());
+    found.map_or(0, |denials| denials.count).to_string()
+}
+
+fn paper_percent(day: &DailyCounts) -> String {
+    match day.online_sales + day.paper_sales {
+        0 => "-".to_owned(),
+        sales => format!("{:.1}", day.paper_sales as f64 * 100.0 / sales as f64),
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::HashMap;
+
+    use jiff::tz::TimeZone;
+    use quorate_common::ui::output::{Format, Output};
     use quorate_proto::admin::{DenialCount, ProductCount};
 
     use super::*;
+    use crate::rows::{RowFormat, Rows};
+
+    /// The cells of a day's row, by column.
+    fn csv(day: &DailyCounts) -> HashMap<String, String> {
+        let out = Rows::to_file(
+            Output::new(Format::Table, true),
+            RowFormat::Csv,
+            &TimeZone::UTC,
+        );
+        let text = out.text(std::slice::from_ref(day)).expect("CSV");
+        let mut reader = csv::Reader::from_reader(text.as_bytes());
+        reader.deserialize().next().expect("a row").expect("cells")
+    }
 
     #[test]
     fn units_are_exact_or_missing() {
@@ -224,8 +187,7 @@ mod tests {
         }
         for rounded in [day(&["6.5"]), day(&["6"]), day(&["7", "3"])] {
             assert_eq!(units(&rounded), [None, Some(0), Some(0)]);
-            assert_eq!(rounded.csv(&TimeZone::UTC)[4], "");
-            assert_eq!(rounded.cells(&TimeZone::UTC)[4], "");
+            assert_eq!(csv(&rounded)["online_units"], "");
             assert!(rounded.json().contains("\"online_units\":null"));
         }
     }
@@ -248,14 +210,8 @@ mod tests {
             denials: denials.collect(),
             ..DailyCounts::default()
         };
-        let cells = day.csv(&TimeZone::UTC);
-        let header = DailyCounts::csv_header();
-        let header: Vec<_> = header.split(',').collect();
-        let of = |name: &str| {
-            let at = header.iter().position(|column| *column == name);
-            &*cells[at.expect("a column")]
-        };
-        assert_eq!(cells.len(), header.len());
+        let cells = csv(&day);
+        let of = |name: &str| &*cells[name];
         for (reason, count) in DenialReason::all().zip(1..) {
             let column = format!("denied_{}", reason.short_name().to_lowercase());
             assert_eq!(of(&column), count.to_string(), "{column}");
@@ -266,10 +222,6 @@ mod tests {
             (&*denied.to_string(), "2", "7")
         );
         assert_eq!(of("denied_checks"), "5");
-        let shown = day.cells(&TimeZone::UTC);
-        assert_eq!(
-            (shown.len(), &*shown[7]),
-            (DailyCounts::COLUMNS.len(), "25.0")
-        );
+        assert_eq!(paper_percent(&day), "25.0");
     }
 }

@@ -2,35 +2,67 @@
 
 use std::time::Duration;
 
+use clap::Args;
 use jiff::{civil::Date, tz::TimeZone};
 use prost_types::Timestamp;
-use quorate_client::{AdminClient, Operator};
+use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
 };
+use quorate_policy::stored::Stored;
 use quorate_proto::{
     admin::{GetStatusRequest, ShardStatus},
+    ids::ProgramId,
     time::timestamp,
 };
 
 use super::ReportArgs;
+use crate::erased::{Coverage, Source};
 
 /// Between two checks of the outboxes.
 const CATCH_UP_PAUSE: Duration = Duration::from_millis(50);
 
-/// The start of the first day, and that of the day after the last.
-pub(super) fn bounds(
-    args: &ReportArgs,
-    zone: &TimeZone,
-) -> Result<(Option<Timestamp>, Option<Timestamp>), Failure> {
-    let from = args.from.map(|from| midnight(from, zone));
-    let to = args.to.map(|to| midnight(day_after(to)?, zone));
-    Ok((from.transpose()?, to.transpose()?))
+#[derive(Args, Debug)]
+pub(crate) struct FlaggedArgs {
+    #[command(flatten)]
+    pub(super) report: ReportArgs,
+
+    /// Only the sales of this program [default: those of all]
+    #[arg(long, value_name = "ID")]
+    program: Option<ProgramId>,
+}
+
+impl FlaggedArgs {
+    /// Checks the options, and waits for the newest slips. Returns the start of the first day, and that of the day after the last.
+    pub(super) async fn prepare(
+        &self,
+        context: &CliContext,
+    ) -> Result<([Option<Timestamp>; 2], Coverage), Failure> {
+        let (report, zone) = (&self.report, &context.time_zone);
+        let from = report.from.map(|from| midnight(from, zone)).transpose()?;
+        let to = report
+            .to
+            .map(|to| midnight(day_after(to)?, zone))
+            .transpose()?;
+        if let Some(program) = self.program {
+            // A mistyped id would give an empty report.
+            Stored::read(context).await?.get(program)?;
+        }
+        let coverage = report.coverage(Source::Sales(self.program), context);
+        let coverage = coverage.await?;
+        catch_up(context).await?;
+        Ok(([from, to], coverage))
+    }
+
+    pub(super) fn includes(&self, program: &str) -> bool {
+        self.program.is_none_or(|id| id.as_str() == program)
+    }
 }
 
 /// Waits until the slips that were uploaded before now have reached their sites, which list them. Fails after the time limit of a call.
-pub(super) async fn catch_up(operator: &Operator, context: &CliContext) -> Result<(), Failure> {
+pub(super) async fn catch_up(context: &CliContext) -> Result<(), Failure> {
+    let operator = context.operator()?;
     let begun = context.env.monotonic();
     loop {
         let waited = context.env.monotonic() - begun;

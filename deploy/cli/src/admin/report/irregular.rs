@@ -1,133 +1,69 @@
 //! `quorate admin report irregular`: lists every line of a sale that would have been denied online.
 
-use clap::Args;
-use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
-    ui::{show, time},
+    ui::show,
 };
-use quorate_policy::stored::Stored;
 use quorate_proto::{
     admin::{IrregularSale, ReportIrregularRequest, ReportIrregularResponse},
-    ids::ProgramId,
     v1::{DenialDetail, SaleKind},
 };
 
-use super::{ReportArgs, flagged, print};
-use crate::{
-    erased::Source,
-    rows::{Column, Kind, Row, number, text},
-};
+use super::{flagged::FlaggedArgs, print};
+use crate::rows::{Column, Row, TABLE_ONLY, instant, number, text};
 
-#[derive(Args, Debug)]
-pub(crate) struct IrregularArgs {
-    #[command(flatten)]
-    report: ReportArgs,
-
-    /// Only the sales of this program [default: those of all]
-    #[arg(long, value_name = "ID")]
-    program: Option<ProgramId>,
-}
-
-pub(super) async fn run(args: IrregularArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let (program, args) = (args.program, args.report);
-    let (from, to) = flagged::bounds(&args, &context.time_zone)?;
-    if let Some(program) = program {
-        // A mistyped id would give an empty report.
-        Stored::read(context).await?.get(program)?;
-    }
-    let operator = context.operator()?;
-    let coverage = args
-        .coverage(Source::Sales(program), &operator, context)
+pub(super) async fn run(args: FlaggedArgs, context: &CliContext) -> Result<Exit, Failure> {
+    let ([from, to], coverage) = args.prepare(context).await?;
+    let request = ReportIrregularRequest { from, to };
+    let pages = context
+        .pages(request, AdminClient::report_irregular)
         .await?;
-    flagged::catch_up(&operator, context).await?;
-    let (request, method) = (
-        ReportIrregularRequest { from, to },
-        AdminClient::report_irregular,
-    );
-    let pages = operator.pages(request, method, context.full_read_time_limit());
     let is_wanted = |sale: &IrregularSale| {
-        program.is_none_or(|id| sale.program == id.as_str())
-            && coverage.has(&sale.program, sale.sold_at)
+        args.includes(&sale.program) && coverage.has(&sale.program, sale.sold_at)
     };
     let sales = |page: ReportIrregularResponse| page.sales.into_iter().filter(is_wanted).collect();
     let nothing = "no paper sale would have been denied online";
-    let pages = pages.await?;
-    print(pages, sales, args.output(&coverage, context)?, nothing).await
+    let out = args.report.output(&coverage, context)?;
+    print(pages, sales, out, nothing).await
 }
 
 impl Row for IrregularSale {
-    const COLUMNS: &'static [Column] = &[
-        text("sold", 24),
-        text("site", 10),
-        text("name", 24),
-        text("program", 18),
-        text("product", 10),
-        number("quantity", 8),
-        number("over by", 7),
-        text("undone", 24),
-        text("request", 36),
-        text("why", 0),
+    #[rustfmt::skip]
+    const COLUMNS: &'static [Column<Self>] = &[
+        instant("sold_at", |sale: &Self| sale.sold_at).shown("sold", 24),
+        text("site_code", |sale: &Self| sale.site_code.clone()).shown("site", 10),
+        text("site_name", |sale: &Self| sale.site_name.clone()).shown("name", 24),
+        text("site_type", |sale| sale.site_type.clone()),
+        text("region", |sale| sale.region.clone()),
+        text("program", |sale: &Self| sale.program.clone()).shown("program", 18),
+        text("product", |sale: &Self| sale.product.clone()).shown("product", 10),
+        number("quantity", |sale: &Self| sale.quantity.clone()).shown("quantity", 8),
+        number("over_by", |sale: &Self| sale.over_by.clone()).shown("over by", 7),
+        text("reason", |sale| sale.reason().short_name().to_owned()),
+        text("detail", detail),
+        text("kind", |sale| show::sale_kind(sale.kind())),
+        instant("voided_at", |sale: &Self| sale.voided_at).shown("undone", 24),
+        text("request_id", |sale: &Self| sale.request_id.clone()).shown("request", 36),
+        text(TABLE_ONLY, why).shown("why", 0),
     ];
+}
 
-    fn csv_header() -> String {
-        "sold_at,site_code,site_name,site_type,region,program,product,quantity,over_by,reason,detail,kind,voided_at,request_id"
-            .to_owned()
+fn detail(sale: &IrregularSale) -> String {
+    match sale.detail() {
+        DenialDetail::Unspecified => String::new(),
+        detail => detail.as_str_name().replace("DENIAL_DETAIL_", ""),
     }
+}
 
-    fn kind(column: &str) -> Kind {
-        match column {
-            "sold_at" | "voided_at" => Kind::Time,
-            "quantity" | "over_by" => Kind::Number,
-            _ => Kind::Text,
-        }
-    }
-
-    fn cells(&self, zone: &TimeZone) -> Vec<String> {
-        let why = match self.detail() {
-            DenialDetail::Unspecified => self.reason().text(),
-            detail => detail.text(),
-        };
-        let how = match self.kind() {
-            SaleKind::Online => " (granted online)",
-            SaleKind::Paper | SaleKind::Unspecified => "",
-        };
-        vec![
-            time::short(self.sold_at, zone),
-            self.site_code.clone(),
-            self.site_name.clone(),
-            self.program.clone(),
-            self.product.clone(),
-            self.quantity.clone(),
-            self.over_by.clone(),
-            time::short(self.voided_at, zone),
-            self.request_id.clone(),
-            format!("{why}{how}"),
-        ]
-    }
-
-    fn csv(&self, zone: &TimeZone) -> Vec<String> {
-        let detail = match self.detail() {
-            DenialDetail::Unspecified => "",
-            detail => detail.as_str_name().trim_start_matches("DENIAL_DETAIL_"),
-        };
-        vec![
-            time::rfc3339(self.sold_at, zone),
-            self.site_code.clone(),
-            self.site_name.clone(),
-            self.site_type.clone(),
-            self.region.clone(),
-            self.program.clone(),
-            self.product.clone(),
-            self.quantity.clone(),
-            self.over_by.clone(),
-            self.reason().short_name().to_owned(),
-            detail.to_owned(),
-            show::sale_kind(self.kind()),
-            time::rfc3339(self.voided_at, zone),
-            self.request_id.clone(),
-        ]
+fn why(sale: &IrregularSale) -> String {
+    let why = match sale.detail() {
+        DenialDetail::Unspecified => sale.reason().text(),
+        detail => detail.text(),
+    };
+    match sale.kind() {
+        SaleKind::Online => format!("{why} (granted online)"),
+        SaleKind::Paper | SaleKind::Unspecified => why.to_owned(),
     }
 }

@@ -34,10 +34,7 @@ pub(super) async fn run(args: SitesArgs, context: &CliContext) -> Result<Exit, F
         period: Some(args.statement.request()),
         site_code: args.site.map(|it| it.to_string()).unwrap_or_default(),
     };
-    let (operator, time_limit) = (context.operator()?, context.full_read_time_limit());
-    let pages = operator
-        .pages(request, AdminClient::report_sites, time_limit)
-        .await?;
+    let pages = context.pages(request, AdminClient::report_sites).await?;
     let is_listed = |line: &StatementLine| {
         args.on_paper
             .is_none_or(|least| paper_percent(line) >= Some(least.into()))

@@ -1,17 +1,18 @@
 //! `quorate admin report tills`: how far the sites are equipped.
 
 use clap::Args;
-use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
-    ui::time,
 };
 use quorate_proto::admin::{ReportTillsRequest, ReportTillsResponse, SiteTills};
 
 use super::print;
-use crate::rows::{Column, Kind, Row, RowFormat, Rows, number, text};
+use crate::{
+    admin::sites::Status,
+    rows::{Column, Row, RowFormat, Rows, instant, number, text},
+};
 
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct TillsArgs {
@@ -29,12 +30,7 @@ pub(crate) struct TillsArgs {
 }
 
 pub(super) async fn run(args: TillsArgs, context: &CliContext) -> Result<Exit, Failure> {
-    let (operator, method) = (context.operator()?, AdminClient::report_tills);
-    let pages = operator.pages(
-        ReportTillsRequest {},
-        method,
-        context.full_read_time_limit(),
-    );
+    let pages = context.pages(ReportTillsRequest {}, AdminClient::report_tills);
     let is_wanted = |site: &SiteTills| {
         let lacks_till = site.tills == 0 && !site.closed;
         (lacks_till || !args.without_till) && (!site.open_codes.is_empty() || !args.open_codes)
@@ -46,65 +42,31 @@ pub(super) async fn run(args: TillsArgs, context: &CliContext) -> Result<Exit, F
         (false, true) => "no code is open",
         (true, true) => "no site without a till has an open code",
     };
-    let out = Rows::to_stdout(context.output, args.format, &context.time_zone)?;
+    let out = Rows::to_stdout(args.format, context)?;
     print(pages.await?, sites, out, nothing).await
 }
 
-/// `expiry` is the text for when the first open code expires.
-fn cells(
-    site: &SiteTills,
-    expiry: impl Fn(Option<prost_types::Timestamp>) -> String,
-) -> Vec<String> {
-    let status = match (site.closed, site.suspended) {
-        (true, _) => "closed",
-        (false, true) => "suspended",
-        (false, false) => "open",
-    };
-    let open: Vec<_> = site.open_codes.iter().map(|it| &*it.device_id).collect();
-    let expiries = site.open_codes.iter().filter_map(|it| it.expires_at);
-    vec![
-        site.site_code.clone(),
-        site.name.clone(),
-        site.region.clone(),
-        status.to_owned(),
-        site.tills.to_string(),
-        site.revoked.to_string(),
-        expiry(expiries.min_by_key(|it| it.seconds)),
-        open.join(" "),
-    ]
+impl Row for SiteTills {
+    /// The CSV has no column `tills`, which would tell `device codes --from` how many a site should have.
+    #[rustfmt::skip]
+    const COLUMNS: &'static [Column<Self>] = &[
+        text("site_code", |site: &Self| site.site_code.clone()).shown("site", 10),
+        text("site_name", |site: &Self| site.name.clone()).shown("name", 24),
+        text("region", |site: &Self| site.region.clone()).shown("region", 16),
+        text("status", |site: &Self| Status::new(site.closed, site.suspended).name().to_owned()).shown("status", 9),
+        number("registered", |site: &Self| site.tills.to_string()).shown("tills", 5),
+        number("revoked", |site: &Self| site.revoked.to_string()).shown("revoked", 7),
+        instant("first_expires_at", first_expiry).shown("first expiry", 24),
+        text("open_codes", tills_with_codes).shown("open codes", 0),
+    ];
 }
 
-impl Row for SiteTills {
-    const COLUMNS: &'static [Column] = &[
-        text("site", 10),
-        text("name", 24),
-        text("region", 16),
-        text("status", 9),
-        number("tills", 5),
-        number("revoked", 7),
-        text("first expiry", 24),
-        text("open codes", 0),
-    ];
+fn first_expiry(site: &SiteTills) -> Option<prost_types::Timestamp> {
+    let expiries = site.open_codes.iter().filter_map(|code| code.expires_at);
+    expiries.min_by_key(|expiry| expiry.seconds)
+}
 
-    /// A column `tills` would tell `device codes --from` how many a site should have.
-    fn csv_header() -> String {
-        "site_code,site_name,region,status,registered,revoked,first_expires_at,open_codes"
-            .to_owned()
-    }
-
-    fn kind(column: &str) -> Kind {
-        match column {
-            "first_expires_at" => Kind::Time,
-            "registered" | "revoked" => Kind::Number,
-            _ => Kind::Text,
-        }
-    }
-
-    fn cells(&self, zone: &TimeZone) -> Vec<String> {
-        cells(self, |at| time::short(at, zone))
-    }
-
-    fn csv(&self, zone: &TimeZone) -> Vec<String> {
-        cells(self, |at| time::rfc3339(at, zone))
-    }
+fn tills_with_codes(site: &SiteTills) -> String {
+    let tills = site.open_codes.iter().map(|code| &*code.device_id);
+    tills.collect::<Vec<_>>().join(" ")
 }

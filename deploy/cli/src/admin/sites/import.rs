@@ -3,7 +3,7 @@
 use std::{path::PathBuf, time::Duration};
 
 use clap::{Args, ValueEnum};
-use quorate_client::{AdminClient, AdminError, Operator};
+use quorate_client::{AdminClient, Operator};
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -74,7 +74,7 @@ pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, 
     let mut file = sites_file::read_source(&args.file, args.sheets.choose(source), types)?;
     languages?;
     let operator = context.operator()?;
-    let stored = stored_sites(&operator, context).await?;
+    let stored = stored_sites(context).await?;
     let meaning = args.similar_codes.map(|it| match it {
         Meaning::Same => SimilarCodes::Same,
         Meaning::New => SimilarCodes::New,
@@ -108,10 +108,7 @@ pub(super) async fn run(args: ImportArgs, context: &CliContext) -> Result<Exit, 
     }
     let render = |painter| render(&changes, &file, args.dry_run, painter);
     context.output.print(&value, render)?;
-    Ok(match file.bad_count {
-        0 => Exit::Ok,
-        _ => Exit::Usage,
-    })
+    Ok(Exit::complete(file.bad_count == 0))
 }
 
 async fn import(
@@ -134,10 +131,9 @@ async fn languages(context: &CliContext) -> Result<Vec<Names>, Failure> {
 }
 
 /// All sites, with those of an import that has ended just before this one.
-async fn stored_sites(operator: &Operator, context: &CliContext) -> Result<Vec<Site>, AdminError> {
+async fn stored_sites(context: &CliContext) -> Result<Vec<Site>, Failure> {
     context.env.sleep(LIST_DELAY).await;
-    let (method, time_limit) = (AdminClient::list_sites, context.full_read_time_limit());
-    let pages = operator.pages(ListSitesRequest::default(), method, time_limit);
+    let pages = context.pages(ListSitesRequest::default(), AdminClient::list_sites);
     let (mut pages, mut sites) = (pages.await?, Vec::new());
     while let Some(page) = pages.next().await? {
         sites.extend(page.sites.into_iter().filter_map(|listed| listed.site));

@@ -1,15 +1,17 @@
 //! `quorate admin sites list`.
 
 use clap::Args;
-use jiff::tz::TimeZone;
 use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
 };
-use quorate_proto::admin::{ListSitesRequest, ListedSite};
+use quorate_proto::admin::{ListSitesRequest, ListedSite, Site};
 
-use crate::rows::{Column, Kind, Row, RowFormat, Rows, text};
+use crate::{
+    admin::report,
+    rows::{Column, Kind, Row, RowFormat, Rows, column, text},
+};
 
 #[derive(Args, Clone, Copy, Debug)]
 pub(crate) struct ListArgs {
@@ -20,61 +22,31 @@ pub(crate) struct ListArgs {
 
 pub(super) async fn run(args: ListArgs, context: &CliContext) -> Result<Exit, Failure> {
     let (operator, method) = (context.operator()?, AdminClient::list_sites);
-    let mut pages = operator
-        .pages(ListSitesRequest::default(), method, context.time_limit)
-        .await?;
-    let mut rows = Rows::to_stdout(context.output, args.format, &context.time_zone)?;
-    while let Some(page) = pages.next().await? {
-        for site in &page.sites {
-            if !rows.print(site)? {
-                return Ok(Exit::Ok);
-            }
-        }
-    }
-    rows.end::<ListedSite>("there are no sites: add some with `quorate admin sites import`")?;
-    Ok(Exit::Ok)
-}
-
-fn status(listed: &ListedSite) -> String {
-    super::Status::of(listed).name().to_owned()
+    let pages = operator.pages(ListSitesRequest::default(), method, context.time_limit);
+    let pages = pages.await?;
+    let out = Rows::to_stdout(args.format, context)?;
+    let nothing = "there are no sites: add some with `quorate admin sites import`";
+    report::print(pages, |page| page.sites, out, nothing).await
 }
 
 impl Row for ListedSite {
-    const COLUMNS: &'static [Column] = &[
-        text("code", 10),
-        text("type", 4),
-        text("status", 9),
-        text("name", 24),
-        text("address", 0),
+    #[rustfmt::skip]
+    const COLUMNS: &'static [Column<Self>] = &[
+        text("code", |listed: &Self| site(listed).code).shown("code", 10),
+        text("type", |listed: &Self| site(listed).site_type).shown("type", 4),
+        text("status", |listed: &Self| super::Status::of(listed).name().to_owned()).shown("status", 9),
+        text("name", |listed: &Self| site(listed).name).shown("name", 24),
+        text("addr", |listed: &Self| site(listed).address).shown("address", 0),
+        column("latitude", Kind::Float, |listed| degrees(site(listed).latitude)),
+        column("longitude", Kind::Float, |listed| degrees(site(listed).longitude)),
+        text("region", |listed| site(listed).region),
     ];
+}
 
-    fn csv_header() -> String {
-        "code,type,status,name,addr,latitude,longitude,region".to_owned()
-    }
+fn site(listed: &ListedSite) -> Site {
+    listed.site.clone().unwrap_or_default()
+}
 
-    fn kind(column: &str) -> Kind {
-        match column {
-            "latitude" | "longitude" => Kind::Float,
-            _ => Kind::Text,
-        }
-    }
-
-    fn cells(&self, _: &TimeZone) -> Vec<String> {
-        let site = self.site.clone().unwrap_or_default();
-        vec![
-            site.code,
-            site.site_type,
-            status(self),
-            site.name,
-            site.address,
-        ]
-    }
-
-    fn csv(&self, zone: &TimeZone) -> Vec<String> {
-        let degrees = self.site.iter().flat_map(|it| [it.latitude, it.longitude]);
-        let degrees = degrees.map(|it| it.map(|it| it.to_string()).unwrap_or_default());
-        let region = self.site.iter().map(|it| it.region.clone());
-        let cells = self.cells(zone).into_iter();
-        cells.chain(degrees).chain(region).collect()
-    }
+fn degrees(degrees: Option<f64>) -> String {
+    degrees.map_or_else(String::new, |degrees| degrees.to_string())
 }

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, HashMap};
 
 use jiff::tz::TimeZone;
-use quorate_client::{StockClient, Terminal};
+use quorate_client::{StockClient, StockQuantity, Terminal};
 use quorate_common::{context::CliContext, exit::Failure};
 use quorate_proto::{
     time::instant,
@@ -14,7 +14,6 @@ use quorate_proto::{
 };
 use quorate_terminal::{Entry, Resend, Slips};
 
-use super::exact::Exact;
 use crate::counter::goods::{Goods, Programs};
 
 /// The waiting slips, by product.
@@ -26,7 +25,7 @@ pub(super) struct OnPaper(pub(super) BTreeMap<String, Waiting>);
 pub(super) struct Waiting {
     pub(super) slips: usize,
     /// Units that have left the shelf and not the ledger; negative if they came back.
-    pub(super) units: Exact,
+    pub(super) units: StockQuantity,
 }
 
 /// The lines of the site's sales, by their request id.
@@ -90,7 +89,7 @@ impl OnPaper {
                 let booked = recorded
                     .iter()
                     .find(|it| it.product == product && !slip.lines.is_empty());
-                let booked = booked.and_then(|it| Exact::parse(&it.decimal_quantity));
+                let booked = booked.and_then(|it| StockQuantity::parse(&it.decimal_quantity));
                 let waiting = by_product.entry(product).or_default();
                 waiting.slips += 1;
                 if !is_undone {

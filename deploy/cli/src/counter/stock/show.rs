@@ -1,6 +1,7 @@
 //! A site's stock as text for clerks.
 
 use jiff::tz::TimeZone;
+use quorate_client::StockQuantity;
 use quorate_common::ui::{
     json,
     output::{Painter, Style, counted_as, facts, table},
@@ -15,13 +16,10 @@ use quorate_proto::{
 };
 use serde_json::{Value, json};
 
-use super::{
-    exact::Exact,
-    on_paper::{OnPaper, Waiting},
-};
+use super::on_paper::{OnPaper, Waiting};
 use crate::{
     counter::goods::Programs,
-    rows::{Column, Kind, Row, number, text},
+    rows::{Column, Row, TABLE_ONLY, instant, number, text},
 };
 
 /// A change, and the stock after it.
@@ -43,7 +41,7 @@ pub(super) fn changed(
     let stock = changed.stock.clone().unwrap_or_default();
     let waiting = waiting(
         &stock.product,
-        Exact::on_hand(&stock),
+        StockQuantity::on_hand(&stock),
         on_paper.of_product(&stock.product),
         painter,
     );
@@ -96,7 +94,7 @@ pub(super) fn site(
     });
     for (product, slips) in &on_paper.0 {
         let stock = site.products.iter().find(|it| it.product == *product);
-        let on_hand = stock.map(Exact::on_hand).unwrap_or_default();
+        let on_hand = stock.map(StockQuantity::on_hand).unwrap_or_default();
         text.push_str(&waiting(product, on_hand, *slips, painter));
     }
     text
@@ -112,7 +110,7 @@ pub(super) fn product_to_json(
     let mut value = json::value(stock);
     value["program"] = json!(program.map(|id| id.to_string()));
     value["waiting_slips"] = json!(waiting.slips);
-    let on_shelf = Exact::on_hand(stock) - waiting.units;
+    let on_shelf = StockQuantity::on_hand(stock) - waiting.units;
     value["on_shelf"] = json!(on_shelf.units());
     if stock.decimal.is_some() {
         value["decimal_on_shelf"] = json!(on_shelf.to_string());
@@ -121,7 +119,7 @@ pub(super) fn product_to_json(
 }
 
 /// What waiting slips will change, after an empty line; nothing if there are none.
-fn waiting(product: &str, on_hand: Exact, waiting: Waiting, painter: Painter) -> String {
+fn waiting(product: &str, on_hand: StockQuantity, waiting: Waiting, painter: Painter) -> String {
     let slips = match waiting.slips {
         0 => return String::new(),
         slips => counted_as(slips, "slip waits", "slips wait"),
@@ -199,63 +197,23 @@ fn quantity(sale: &SiteSale) -> String {
 }
 
 impl Row for SiteSale {
-    const COLUMNS: &'static [Column] = &[
-        text("sold", 24),
-        number("units", 5),
-        text("product", 12),
-        text("how", 6),
-        number("over by", 7),
-        text("undone", 24),
-        text("request", 36),
-        text("program", 12),
+    #[rustfmt::skip]
+    const COLUMNS: &'static [Column<Self>] = &[
+        instant("sold_at", |sale: &Self| sale.sold_at).shown("sold", 24),
+        number("quantity", quantity).shown("units", 5),
+        text("product", |sale: &Self| sale.product.clone()).shown("product", 12),
+        text("kind", |sale: &Self| sale_kind(sale.kind())).shown("how", 6),
+        number("over_by", |sale| sale.over_by.to_string()),
+        number(TABLE_ONLY, |sale: &Self| if sale.over_by == 0 { String::new() } else { sale.over_by.to_string() }).shown("over by", 7),
+        instant("voided_at", |sale: &Self| sale.voided_at).shown("undone", 24),
+        text("request_id", |sale: &Self| sale.request_id.clone()).shown("request", 36),
+        text("program", |sale: &Self| sale.program.clone()).shown("program", 12),
     ];
-
-    fn csv_header() -> String {
-        "sold_at,quantity,product,kind,over_by,voided_at,request_id,program".to_owned()
-    }
-
-    fn kind(column: &str) -> Kind {
-        match column {
-            "sold_at" | "voided_at" => Kind::Time,
-            "quantity" | "over_by" => Kind::Number,
-            _ => Kind::Text,
-        }
-    }
-
-    fn cells(&self, zone: &TimeZone) -> Vec<String> {
-        vec![
-            time::short(self.sold_at, zone),
-            quantity(self),
-            self.product.clone(),
-            sale_kind(self.kind()),
-            match self.over_by {
-                0 => String::new(),
-                over_by => over_by.to_string(),
-            },
-            time::short(self.voided_at, zone),
-            self.request_id.clone(),
-            self.program.clone(),
-        ]
-    }
-
-    fn csv(&self, zone: &TimeZone) -> Vec<String> {
-        vec![
-            time::rfc3339(self.sold_at, zone),
-            quantity(self),
-            self.product.clone(),
-            sale_kind(self.kind()),
-            self.over_by.to_string(),
-            time::rfc3339(self.voided_at, zone),
-            self.request_id.clone(),
-            self.program.clone(),
-        ]
-    }
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use quorate_common::ui::output::{Format, Output};
     use quorate_proto::time::timestamp;
 
     use super::*;
@@ -272,10 +230,6 @@ mod tests {
             last_received_at: Some(timestamp(1_583_883_600_000)),
             ..ProductStock::default()
         }
-    }
-
-    fn plain() -> Painter {
-        Output::new(Format::Table, true).painter()
     }
 
     #[test]
@@ -301,7 +255,7 @@ mask     kf-mask      238    40     198       250        -2    10       0  Wed 1
                 (program, &Programs::default()),
                 &none,
                 &zone,
-                plain()
+                Painter::default()
             ),
             expected
         );
@@ -323,7 +277,7 @@ mask     kf-mask      238    40     198       250        -2    10       0  Wed 1
             ..GetStockResponse::default()
         };
         let (programs, none) = (Programs::default(), OnPaper::default());
-        let text = site(&stock, &programs, &none, &TimeZone::UTC, plain());
+        let text = site(&stock, &programs, &none, &TimeZone::UTC, Painter::default());
         assert!(
             text.starts_with("보승약국 (11841176, pharmacy)\nSUSPENDED: "),
             "{text}"
@@ -333,7 +287,7 @@ mask     kf-mask      238    40     198       250        -2    10       0  Wed 1
             "{text}"
         );
         stock.products.clear();
-        let text = site(&stock, &programs, &none, &TimeZone::UTC, plain());
+        let text = site(&stock, &programs, &none, &TimeZone::UTC, Painter::default());
         assert!(text.contains("quorate stock receive"), "{text}");
     }
 }

@@ -36,7 +36,7 @@ pub(super) fn run(args: CorrectTimeArgs, context: &CliContext) -> Result<Exit, F
     let identity = context.file.terminal()?;
     let journal = open::journal(context)?;
     let mut journal = journal.lock();
-    let now_ms = open::env(context).unix_ms();
+    let now_ms = context.now_ms();
     let clock_ahead_ms = journal
         .slips()
         .clock()
@@ -72,11 +72,10 @@ pub(super) fn run(args: CorrectTimeArgs, context: &CliContext) -> Result<Exit, F
     let replaced = journal.replace_slip(corrected);
     replaced.map_err(|error| Failure::unexpected(error.to_string()))?;
     let value = json!({ "slip": sequence, "sold_at": sold_at.to_string() });
-    context.output.print(&value, |painter| {
+    context.output.show(&value, |painter| {
         let at = time::short(timestamp(sold_at_ms), zone);
         let text = format!("slip {sequence} was sold on {at}");
         let text = painter.paint(Style::Good, &text);
         format!("{text}\n\nupload it with `quorate terminal hand-in`")
-    })?;
-    Ok(Exit::Ok)
+    })
 }

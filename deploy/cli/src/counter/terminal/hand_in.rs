@@ -164,13 +164,13 @@ pub(super) async fn run(args: HandInArgs, context: &CliContext) -> Result<Exit, 
     if let Some(error) = report.stopped_by {
         let failure = Failure::from(error);
         let waiting = counted(report.waiting, "slip");
-        let what = format!("{waiting} not handed in yet: {}", failure.what);
+        let failure = failure.with_effect(&format!("{waiting} not handed in yet"));
         let first = failure
             .next
             .as_ref()
             .map_or(String::new(), |advice| format!("{advice}; then "));
         let next = format!("{first}hand in again; no slip is lost");
-        return Err(Failure { what, ..failure }.next(next));
+        return Err(failure.next(next));
     }
     let is_refused = |(_, state): &Undone| matches!(state, UndoState::Refused(_));
     Ok(match answers::exit(counting(&report, &undone)) {
@@ -237,7 +237,7 @@ async fn own(
     }
     let journal = terminal.journal().lock();
     let slips = journal.slips();
-    *corrections = Corrections::of(&report, slips, open::env(context).unix_ms());
+    *corrections = Corrections::of(&report, slips, context.now_ms());
     let undone = to_undo
         .into_iter()
         .filter(|sale| !report.resent.contains(sale));
@@ -315,7 +315,6 @@ fn in_words(report: &HandInReport, undone: &[Undone], painter: Painter) -> Strin
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
-    use quorate_common::ui::output::{Format, Output};
     use quorate_proto::v1::{SlipOutcome, SlipRejection};
 
     use super::*;
@@ -335,7 +334,7 @@ mod tests {
             waiting: 1,
             ..HandInReport::default()
         };
-        let text = in_words(&report, &[], Output::new(Format::Json, true).painter());
+        let text = in_words(&report, &[], Painter::default());
         assert!(text.contains(" 1 rejected, 1 waiting"), "{text}");
     }
 }

@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, time::Duration};
 
-use quorate_client::{Order, SaleLine, Terminal};
+use quorate_client::{Order, Terminal};
 use quorate_common::{context::CliContext, exit::Failure};
 use quorate_link::Env;
 use quorate_proto::{
@@ -70,19 +70,12 @@ pub(crate) fn note_verdict(
     let mut journal = journal.lock();
     // An open sale counts as another terminal's, until `terminal settle` takes it over with its ID.
     let own = sale.filter(|id| !order.or_less && journal.slips().program_of(*id).is_none());
-    let sold = match own {
-        Some(_) if verdict.is_granted() && verdict.lines.is_empty() => order.all_lines(),
-        Some(_) if verdict.is_granted() => SaleLine::of_answer(&verdict.lines),
-        _ => Vec::new(),
-    };
-    journal.note_outage(None);
-    journal.note_verdict(
+    let (id, is_sold) = (
         own.unwrap_or_else(|| by.new_request_id()),
-        order,
-        verdict,
-        &sold,
-        by.identity(),
+        own.is_some() && verdict.is_granted(),
     );
+    journal.note_outage(None);
+    journal.note_verdict(id, order, verdict, is_sold, by.identity());
 }
 
 #[expect(
@@ -109,17 +102,18 @@ pub(super) async fn default_program(
     context: &CliContext,
 ) -> Result<ProgramId, Failure> {
     let default = if is_on_paper {
-        journal(context)?
+        let journal = journal(context)?;
+        journal
             .lock()
             .slips()
             .programs()
             .first()
-            .map(|it| it.id)
+            .map(|default| default.id)
     } else {
-        with_terminal(context, async |it| {
-            Ok(it.default_program(patience(context)).await?)
-        })
-        .await?
+        let read = async |terminal: &PointOfSale<_>| {
+            Ok(terminal.default_program(patience(context)).await?)
+        };
+        with_terminal(context, read).await?
     };
     default.ok_or_else(goods::no_default)
 }

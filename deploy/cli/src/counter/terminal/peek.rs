@@ -6,8 +6,6 @@ use quorate_client::Order;
 use quorate_common::{context::CliContext, exit::Failure};
 use quorate_terminal::{Review, Slips, file};
 
-use super::open;
-
 /// Empty if the terminal has no journal.
 pub(crate) fn read_slips(context: &CliContext) -> Result<Slips, Failure> {
     read_journal(&context.file.journal()?)
@@ -35,7 +33,7 @@ pub(crate) fn peek_at_slips(context: &CliContext) -> Slips {
 
 /// What the stored rule says about a sale now.
 pub(crate) fn review(order: &Order, context: &CliContext) -> Review {
-    let (slips, now_ms) = (peek_at_slips(context), open::env(context).unix_ms());
+    let (slips, now_ms) = (peek_at_slips(context), context.now_ms());
     let identity = context.file.terminal();
     identity.map_or_else(
         |_| Review::default(),

@@ -1,6 +1,6 @@
 //! Prints the sales for which the ledger may differ from what was handed over.
 
-use quorate_common::ui::output::table;
+use quorate_common::ui::output::further_table;
 use quorate_terminal::Problem;
 use serde_json::{Value, json};
 
@@ -11,11 +11,8 @@ pub(super) fn to_json(problems: &[Problem]) -> Value {
 
 /// A table after an empty line; nothing if there are none.
 pub(super) fn in_words(problems: &[Problem]) -> String {
-    if problems.is_empty() {
-        return String::new();
-    }
     let rows = problems
         .iter()
         .map(|it| [it.sale.to_string(), it.to_string()]);
-    format!("\n\n{}", table(["sale", "problem"], &[], rows))
+    further_table(["sale", "problem"], rows)
 }

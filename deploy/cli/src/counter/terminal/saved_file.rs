@@ -3,11 +3,11 @@
 use std::{collections::BTreeMap, fs::File, io::Read as _, path::Path};
 
 use prost::Message as _;
-use quorate_client::{Outage, RationClient, ReadError, SaleLine, SignedSlip, Terminal, WriteError};
+use quorate_client::{RationClient, SaleLine, SignedSlip, Terminal, WriteError};
 use quorate_common::{
     context::CliContext,
     exit::Failure,
-    ui::{json, output::table},
+    ui::{json, output::further_table},
 };
 use quorate_proto::{
     ids::RequestId,
@@ -71,15 +71,7 @@ pub(super) async fn hand_in(
         }
         match correction.send(&terminal, context).await {
             Ok(outcome) => corrected.push(outcome),
-            Err(WriteError::Rejected(why)) => stopped_by = Some(ReadError::Rejected(why)),
-            Err(error) => {
-                stopped_by = Some(ReadError::Unavailable(Outage {
-                    reason: None,
-                    message: error.to_string(),
-                    attempts: 1,
-                    retry_after: None,
-                }));
-            }
+            Err(error) => stopped_by = Some(error.into()),
         }
     }
     let report = HandInReport {
@@ -93,9 +85,6 @@ pub(super) async fn hand_in(
 
 /// A table after an empty line; nothing if there are none.
 pub(super) fn in_words(corrected: &[Corrected]) -> String {
-    if corrected.is_empty() {
-        return String::new();
-    }
     let rows = corrected.iter().map(|it| {
         let refused = it
             .refusal
@@ -103,10 +92,7 @@ pub(super) fn in_words(corrected: &[Corrected]) -> String {
         let outcome = refused.unwrap_or_else(|| "recorded".to_owned());
         [it.sale_request_id.clone(), it.kind.to_owned(), outcome]
     });
-    format!(
-        "\n\n{}",
-        table(["sale", "correction", "outcome"], &[], rows)
-    )
+    further_table(["sale", "correction", "outcome"], rows)
 }
 
 impl Correction {

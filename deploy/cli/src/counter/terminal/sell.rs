@@ -2,7 +2,7 @@
 
 use clap::Args;
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
-use quorate_client::{Order, RequestId, SaleLine, Terminal};
+use quorate_client::{Order, RequestId, Terminal};
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -10,7 +10,7 @@ use quorate_common::{
     ui::{
         counter, json,
         output::{Painter, Style, counted, facts},
-        show, time,
+        time,
     },
 };
 use quorate_proto::{ids::ProgramId, status::ErrorReason, time::timestamp};
@@ -21,7 +21,7 @@ use super::{open, read_slips, resend};
 use crate::counter::{
     args::{self, ClerkArgs, NewRequest, SaleArgs, TypedSale},
     goods::{self, Goods},
-    sold::sold_online,
+    sold,
     ticket::TicketArg,
 };
 
@@ -85,76 +85,53 @@ async fn sell(
     let ticket = args.ticket.of(request_id, &order);
     let had_slip = terminal.journal().lock().slips().find(request_id).is_some();
     let was_resending = resend::is_resending(terminal.journal());
+    let limit = open::patience(context);
     let sold = if args.on_paper {
         let cause = "--on-paper was given".to_owned();
-        Sold::OnPaper(
-            terminal
-                .sell_order_on_paper(request_id, &order, cause, false)
-                .map_err(failure)?,
-        )
+        let written = terminal.sell_order_on_paper(request_id, &order, cause, false);
+        Ok(Sold::OnPaper(written.map_err(failure)?))
     } else {
-        let limit = open::patience(context);
-        match terminal.sell_order(request_id, &order, limit).await {
-            Ok(sold) => sold,
-            Err(error) => {
-                return Err(
-                    with_largest_sale(failure(error), program, terminal.online(), limit).await,
-                );
-            }
-        }
+        terminal.sell_order(request_id, &order, limit).await
     };
+    let (online, journal) = (terminal.online(), terminal.journal());
     let receipt = match sold {
-        Sold::OnPaper(receipt) => receipt,
-        Sold::Online(answer) => {
-            let more = json!({ "paper": false });
-            let online = terminal.online();
-            let exit = sold_online(&answer, &order, summary, ticket, more, online, context).await;
+        Ok(Sold::OnPaper(receipt)) => receipt,
+        Ok(Sold::Online(answer)) => {
+            let exit = sold::print(&answer, &order, Some(journal), ticket, online, context).await;
             resend::after_sale(terminal, was_resending, context).await;
             return exit;
         }
+        Err(error) => return Err(with_largest_sale(failure(error), program, online, limit).await),
     };
-    let review = terminal.review_order(&order, Some(request_id));
-    let goods = Goods::of_sale(&order.sale, terminal.journal().lock().slips().programs());
+    let (review, program) = (
+        terminal.review_order(&order, Some(request_id)),
+        &summary.unwrap_or_default(),
+    );
+    let goods = Goods::of_sale(&order.sale, journal.lock().slips().programs());
+    let lines = journal.lock().slips().sold_lines(request_id);
+    let [lines, left] =
+        [lines.unwrap_or_default(), review.remaining.clone()].map(|lines| goods.named(lines));
     let (mut value, mut details) = (goods.added_to(to_json(&receipt, &review)), goods.facts());
-    let mut sold = show::units(order.sale.quantity);
-    if let Some(program) = summary.as_ref().filter(|it| it.takes_lines()) {
-        let lines = terminal
-            .journal()
-            .lock()
-            .slips()
-            .sold_lines(request_id)
-            .unwrap_or_default();
-        let to_json = |lines: &[SaleLine]| {
-            SaleLine::to_messages(lines)
-                .iter()
-                .map(json::value)
-                .collect::<Value>()
-        };
-        (value["lines"], value["remaining_before"]) = (to_json(&lines), to_json(&review.remaining));
-        (sold, details) = (
-            counter::goods(program, &lines),
-            goods.without_product().facts(),
-        );
-        if !review.remaining.is_empty() {
-            let left = counter::goods(program, &review.remaining);
-            details.push((
-                "left before",
-                format!("at most {left}; sales of other terminals are not known"),
-            ));
-        }
-        let has_amount =
-            |it: &Objection| matches!(it, Objection::OverAmount(_) | Objection::LargestSale(_));
-        if !program.unit.is_empty() && review.objections.iter().any(has_amount) {
-            details.insert(0, ("unit of limits", program.unit.clone()));
-        }
-        if order.or_less {
-            sold.insert_str(0, "up to ");
-            details.push(counter::how_to_settle(
-                program,
-                &request_id.to_string(),
-                &lines,
-            ));
-        }
+    (value["lines"], value["remaining_before"]) = (json::lines(&lines), json::lines(&left));
+    let mut sold = counter::goods(program, &lines);
+    if !left.is_empty() {
+        let left = counter::goods(program, &left);
+        let text = format!("at most {left}; sales of other terminals are not known");
+        details.push(("left before", text));
+    }
+    let has_amount = |objection: &Objection| {
+        matches!(
+            objection,
+            Objection::OverAmount(_) | Objection::LargestSale(_)
+        )
+    };
+    if !program.unit.is_empty() && review.objections.iter().any(has_amount) {
+        details.insert(0, ("unit of limits", program.unit.clone()));
+    }
+    if order.or_less {
+        sold.insert_str(0, "up to ");
+        let sale = request_id.to_string();
+        details.push(counter::how_to_settle(program, &sale, &lines));
     }
     value["repeated"] = json!(had_slip);
     if had_slip {
@@ -165,7 +142,7 @@ async fn sell(
         value["ticket_used"] = json!(false);
         details.push(("ticket", ticket.advice(goods)));
     }
-    context.output.print(&value, |painter| {
+    context.output.show(&value, |painter| {
         in_words(
             &receipt,
             &sold,
@@ -174,8 +151,7 @@ async fn sell(
             &context.time_zone,
             painter,
         )
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 /// For `quorate sell`, which writes no slip. It locks the journal only for a customer whose slip waits.
@@ -297,8 +273,6 @@ pub(super) fn failure(error: SellError) -> Failure {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use quorate_common::ui::output::{Format, Output};
-
     use super::*;
 
     #[test]
@@ -314,23 +288,20 @@ mod tests {
             waiting: 2,
         };
         let zone = TimeZone::get("Asia/Seoul").unwrap();
-        let painter = Output::new(Format::Json, true).painter();
+        let painter = Painter::default();
         let mut review = Review::default();
         review.objections.push(Objection::NotTheirDay);
         let text = in_words(&receipt, "2 units", &review, Vec::new(), &zone, painter);
-        assert!(
-            text.contains("STORED RULE: not this person's day"),
-            "{text}"
-        );
-        assert!(text.contains("quorate void --sale 01010101-"), "{text}");
-        assert!(
-            text.starts_with("SOLD ON PAPER: 2 units, written down"),
-            "{text}"
-        );
-        assert!(text.contains("Wed 11 Mar 2020 09:25:00"), "{text}");
-        assert!(text.contains("2 slips to be uploaded"), "{text}");
-        assert!(text.contains("it counts once"), "{text}");
-        assert!(text.contains("clock was 72h behind"), "{text}");
+        for part in [
+            "SOLD ON PAPER: 2 units, written down\nAGAINST THE STORED RULE: not this person's day",
+            "quorate void --sale 01010101-",
+            "Wed 11 Mar 2020 09:25:00",
+            "2 slips to be uploaded",
+            "it counts once",
+            "clock was 72h behind",
+        ] {
+            assert!(text.contains(part), "{text}");
+        }
         assert_eq!(to_json(&receipt, &review)["paper"], true);
         assert_eq!(
             to_json(&receipt, &review)["sold_at"],

@@ -7,7 +7,7 @@ use quorate_common::{
     exit::{Exit, Failure},
     ui::{
         counter, json,
-        output::{Style, facts, table},
+        output::{Style, facts, further_table},
         time,
     },
 };
@@ -108,7 +108,7 @@ async fn settle(
         "settled": !is_rejected,
         "waiting": waits,
         "request_id": request_id.to_string(),
-        "lines": SaleLine::to_messages(&lines).iter().map(json::value).collect::<Vec<_>>(),
+        "lines": json::lines(&lines),
         "slip": slip.map(|entry| entry.slip.message().sequence),
     }));
     context.output.print(&value, |painter| {
@@ -199,7 +199,7 @@ pub(super) fn open_to_json(open: &[OpenSale]) -> Value {
             "request_id": open.sale.to_string(),
             "program": open.program.to_string(),
             "sold_at": jiff::Timestamp::from_millisecond(open.at_ms).ok().map(|at| at.to_string()),
-            "lines": SaleLine::to_messages(&open.lines).iter().map(json::value).collect::<Vec<_>>(),
+            "lines": json::lines(&open.lines),
             "paper": open.is_on_paper,
             "answered": open.is_answered,
         })
@@ -209,9 +209,6 @@ pub(super) fn open_to_json(open: &[OpenSale]) -> Value {
 
 /// A table after an empty line; nothing if there are none.
 pub(super) fn open_in_words(open: &[OpenSale], zone: &TimeZone) -> String {
-    if open.is_empty() {
-        return String::new();
-    }
     let rows = open.iter().map(|open| {
         let granted = if open.is_answered {
             lines_in_words(&open.lines)
@@ -221,7 +218,7 @@ pub(super) fn open_in_words(open: &[OpenSale], zone: &TimeZone) -> String {
         let sold = time::short(timestamp(open.at_ms), zone);
         [open.sale.to_string(), sold, granted]
     });
-    format!("\n\n{}", table(["open sale", "sold", "up to"], &[], rows))
+    further_table(["open sale", "sold", "up to"], rows)
 }
 
 fn lines_in_words(lines: &[SaleLine]) -> String {
@@ -269,9 +266,6 @@ pub(super) fn to_json(settlements: &[Settlement]) -> Value {
 
 /// A table after an empty line; nothing if there are none.
 pub(super) fn in_words(settlements: &[Settlement]) -> String {
-    if settlements.is_empty() {
-        return String::new();
-    }
     let rows = settlements.iter().map(|settlement| {
         let outcome = match &settlement.answer {
             None => "not sent yet".to_owned(),
@@ -294,8 +288,5 @@ pub(super) fn in_words(settlements: &[Settlement]) -> String {
             outcome,
         ]
     });
-    format!(
-        "\n\n{}",
-        table(["settlement of", "handed over", "outcome"], &[], rows)
-    )
+    further_table(["settlement of", "handed over", "outcome"], rows)
 }

@@ -38,13 +38,12 @@ pub(super) fn run(context: &CliContext) -> Result<Exit, Failure> {
     // The tables of slips and settlements show their own problems.
     problems
         .retain(|it| slips.find(it.sale).is_none() && matches!(it.kind, ProblemKind::NotUndone(_)));
-    context.output.print(&value, |painter| {
+    context.output.show(&value, |painter| {
         in_words(slips, &lines, &context.time_zone, painter)
             + &settle::in_words(&settlements)
             + &settle::open_in_words(&open_sales, &context.time_zone)
             + &problems::in_words(&problems)
-    })?;
-    Ok(Exit::Ok)
+    })
 }
 
 /// The lines of paper lists that wait, or that the cluster had lost.

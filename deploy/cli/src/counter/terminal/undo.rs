@@ -7,7 +7,6 @@ use quorate_common::{
     ui::{
         counter,
         output::{Style, facts},
-        show,
     },
 };
 use quorate_proto::{
@@ -70,11 +69,13 @@ async fn undo(
     value["slip"] = json!(slip.sequence);
     value["waiting"] = json!(state == UndoState::Waiting);
     context.output.print(&value, |painter| {
-        let with_lines = goods.program.and_then(|program| slips.summary(program));
-        let units = match with_lines {
-            Some(program) => counter::goods(program, &entry.slip.lines()),
-            None => show::units(slip.quantity),
-        };
+        let summary = goods
+            .program
+            .and_then(|program| slips.summary(program).cloned());
+        let units = counter::goods(
+            &summary.unwrap_or_default(),
+            &goods.named(entry.slip.lines()),
+        );
         let headline = match state {
             UndoState::Undone => painter.paint(Style::Good, &format!("UNDONE: {units} given back")),
             UndoState::Refused(_) => {

@@ -24,7 +24,7 @@ use std::{
 
 use clap::Args;
 use indicatif::ProgressBar;
-use quorate_client::{NationalId, PaperSale, RationClient, ReadError, SignedSlip, Terminal};
+use quorate_client::{NationalId, PaperSale, ReadError, SignedSlip, Terminal};
 use quorate_common::{
     context::CliContext,
     exit::{Exit, Failure},
@@ -39,11 +39,9 @@ use quorate_proto::{
     ids::{ProductId, ProgramId, RequestId},
     status::ErrorReason,
     time::{timestamp, unix_ms},
-    v1::{GetRulesRequest, ProgramSummary, SlipOutcome, SlipRejection, UploadSlipsResponse},
+    v1::{ProgramSummary, SlipOutcome, SlipRejection, UploadSlipsResponse},
 };
-use quorate_tables::paper_list::{
-    self, Basket, Baskets, Extended, Line, ListContext, PaperList, Typos,
-};
+use quorate_tables::paper_list::{self, Basket, Baskets, Line, ListContext, PaperList, Typos};
 use quorate_terminal::{JournalError, SharedJournal};
 
 use super::{
@@ -191,10 +189,7 @@ pub(super) async fn run(args: UploadArgs, context: &CliContext) -> Result<Exit, 
         let earlier = earlier.with_journal(&kept);
         return dry_run::run(lines, left_out, &program, earlier, args.format, context).await;
     }
-    let key = match terminal.sealing_key() {
-        Some(key) => key,
-        None => context.file.sealing_key()?.ok_or_else(unpublished)?,
-    };
+    let key = terminal.sealing_key().ok_or_else(unpublished)?;
     let journal = list_journal::open(context)?;
     resend::catch_up(&terminal, &journal, context).await;
     let mut upload = Upload {
@@ -277,15 +272,14 @@ fn program(
     context: &CliContext,
 ) -> Result<ProgramSummary, Failure> {
     let id = context.program(args.program)?;
-    let mut programs = terminal.programs().into_iter();
-    let program = programs.find(|program| program.id == id.as_str());
-    let program = program.ok_or_else(|| {
+    let program = terminal.known_program(id).ok_or_else(|| {
         Failure::usage(format!("there is no program \"{id}\"")).next("name one with --program")
     })?;
-    let mut products: Vec<_> = program.products.iter().map(|it| &*it.id).collect();
-    if products.is_empty() {
-        products.push(&program.id);
-    }
+    let products: Vec<_> = program
+        .products
+        .iter()
+        .map(|product| &*product.id)
+        .collect();
     let named = args.product.or(args.default_product);
     if let Some(product) = named.filter(|it| !products.contains(&it.as_str())) {
         let what = format!("program \"{id}\" has no product \"{product}\"");
@@ -303,19 +297,16 @@ fn read(
     let (preferred, card_keys) = (&context.file.value.id_scheme, terminal.card_keys());
     let default = NationalId::for_program("", preferred, Some(program));
     let list = ListContext {
-        extended: program.takes_lines().then_some(Extended {
-            program,
-            card_keys: &card_keys,
-        }),
+        summary: program,
+        card_keys: &card_keys,
         site: terminal.site(),
         key: &terminal.paper_list_key().ok_or_else(unpublished)?,
         program: context.program(args.program)?,
-        products: &program.products,
         product: args.product,
         unnamed_product: args.default_product,
         scheme: args.id_scheme.as_deref().unwrap_or(default.scheme()),
         zone: &context.time_zone,
-        now_ms: open::env(context).unix_ms(),
+        now_ms: context.now_ms(),
     };
     let source = args.sheets.choose(args.table.open(&args.file)?);
     let read = paper_list::read(source, &list);
@@ -330,15 +321,12 @@ async fn with_rule(
     program: &ProgramSummary,
     terminal: &Terminal,
     context: &CliContext,
-) -> Result<ListBaskets, ReadError> {
-    let request = GetRulesRequest {
-        program: program.id.clone(),
-    };
-    let (method, time_limit) = (RationClient::get_rules, context.time_limit);
-    let rules = terminal.read(request, method, time_limit).await?;
+) -> Result<ListBaskets, Failure> {
+    let id = context.program(program.id.parse().ok())?;
+    let rules = terminal.rules(id, context.time_limit).await?;
     let packing = Packing::new(&rules.periods, &program.products);
     let ledger_ms = rules.read_at.as_ref().and_then(unix_ms);
-    let ledger_ms = ledger_ms.unwrap_or_else(|| open::env(context).unix_ms());
+    let ledger_ms = ledger_ms.unwrap_or_else(|| context.now_ms());
     Ok(ListBaskets::new(baskets, packing, ledger_ms))
 }
 
@@ -446,7 +434,7 @@ impl Upload<'_> {
             // This machine's clock is believed only once the ledger has agreed with it. With baskets, it never is: a line that
             // is recorded without a look-up may count twice.
             if answer.rejection() == SlipRejection::TooOld {
-                let own_clock = || open::env(self.context).unix_ms();
+                let own_clock = || self.context.now_ms();
                 self.too_old_until_ms = self.ledger_ms.unwrap_or_else(own_clock) - RETENTION_MS;
             }
             self.answers.insert(line.number, answer);
@@ -490,7 +478,7 @@ impl Upload<'_> {
     /// The answer for a sale that this terminal has undone. It is not sent: a cluster that has lost both would record it as a sale.
     fn undone(&self, sale: RequestId) -> Option<UploadSlipsResponse> {
         let void = self.journal.lock().slips().undo(sale)?.answer.clone();
-        let now = || timestamp(open::env(self.context).unix_ms());
+        let now = || timestamp(self.context.now_ms());
         Some(UploadSlipsResponse {
             request_id: sale.to_string(),
             outcome: SlipOutcome::Duplicate.into(),
@@ -505,7 +493,7 @@ impl Upload<'_> {
         slips: BTreeMap<RequestId, SignedSlip>,
         answers: &BTreeMap<RequestId, UploadSlipsResponse>,
     ) -> Result<(), JournalError> {
-        let (mut journal, now_ms) = (self.journal.lock(), open::env(self.context).unix_ms());
+        let (mut journal, now_ms) = (self.journal.lock(), self.context.now_ms());
         for (request_id, slip) in slips {
             if let Some(answer) = answers.get(&request_id).filter(|it| is_accepted(it)) {
                 journal.add_settled(slip, answer.clone(), now_ms)?;

@@ -1,6 +1,6 @@
 //! A date as it is written, before the order of its numbers and its calendar are known.
 
-use std::ops::{Range, RangeInclusive};
+use std::ops::RangeInclusive;
 
 use jiff::{
     Timestamp, ToSpan as _,
@@ -9,8 +9,11 @@ use jiff::{
     tz::TimeZone,
 };
 
-use super::{DATE, NO_SUCH_DAY, is_digits, number, time};
-use crate::table::{Calendar, DateOrder, plain};
+use super::{DATE, NO_SUCH_DAY, time};
+use crate::{
+    counts::is_digits,
+    table::{Calendar, DateOrder, plain},
+};
 
 const UNCLEAR: &str = "it is unclear which is the month and which is the day: write 2020-03-11";
 const OTHER_WEEKDAY: &str = "the date does not fall on that day of the week";
@@ -63,21 +66,14 @@ const SHORT_YEARS: RangeInclusive<i16> = -10..=15;
 /// The parts of a cell with a date.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Written {
-    form: Form,
+    pub(crate) readings: Readings,
     /// From 0 for Monday.
     weekday: Option<usize>,
     pub(crate) time: Option<Time>,
 }
 
-#[derive(Clone, Copy, Debug)]
-enum Form {
-    /// A day number, or a Korean date with little or nothing of its year.
-    Day(Date),
-    /// The cell shows which part is which.
-    Parts(Parts),
-    /// `01/07/2026`, or with `is_short`, `01/07/26`.
-    Numbers { numbers: [i16; 3], is_short: bool },
-}
+/// What a date is under each of [`DateOrder::ALL`] that gives a month and a day. All are equal if the cell shows which part is which.
+type Readings = [Option<Parts>; 3];
 
 /// A date in any calendar.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -96,13 +92,9 @@ impl DateOrder {
 impl Written {
     /// Reads a date that may have a day of the week and a time. With `today`, `3월 11일` is the nearest such day.
     pub(crate) fn parse(cell: &str, today: Option<Date>) -> Result<Self, &'static str> {
-        // Nearly all dates of a large table end here, without an allocation.
-        if let Some(form) = three_numbers(cell.split(['-', '/', '.'])) {
-            return Ok(Self {
-                form,
-                weekday: None,
-                time: None,
-            });
+        // Nearly all dates of a large table end here.
+        if let Some(readings) = three_numbers(&cell.split(['-', '/', '.']).collect::<Vec<_>>()) {
+            return Ok(Self::of(readings));
         }
         let text = plain(cell).to_lowercase();
         // The longest end that is a time; a date has few words.
@@ -112,16 +104,11 @@ impl Written {
             .find(|(_, time)| time.is_some())
             .unwrap_or((&text, None));
         let text = text.replace('(', " (");
-        let mut weekday = None;
         let mut words: Vec<_> = text.split(' ').collect();
-        words.retain(|word| {
-            let named = weekday_of(word).filter(|_| weekday.is_none());
-            weekday = weekday.or(named);
-            named.is_none()
-        });
+        let named = words.iter().position(|word| weekday_of(word).is_some());
         Ok(Self {
-            form: form(&words.join(" "), today)?,
-            weekday,
+            weekday: named.and_then(|at| weekday_of(words.remove(at))),
+            readings: readings(&words.join(" "), today).ok_or(DATE)?,
             time,
         })
     }
@@ -132,85 +119,37 @@ impl Written {
         today: Option<Date>,
         zone: Option<&TimeZone>,
     ) -> Result<Self, &'static str> {
-        match Self::parse(cell, today) {
-            Ok(written) => Ok(Self {
-                time: None,
-                ..written
-            }),
-            Err(why) => Ok(Self {
-                form: Form::Day(day_of_timestamp(cell, zone).ok_or(why)?),
-                weekday: None,
-                time: None,
-            }),
-        }
+        let written = Self::parse(cell, today).map(|written| Self {
+            time: None,
+            ..written
+        });
+        written.or_else(|why| Ok(Self::of(of_day(day_of_timestamp(cell, zone).ok_or(why)?))))
     }
 
     /// Reads a month as its first day: `01/2026`, `2026-01`, `Jan 2026`, `2026년 1월`, `01/26` or `202601`.
     pub(crate) fn parse_month(cell: &str) -> Option<Self> {
         let text = plain(cell).to_lowercase();
-        let words = text.split(|letter: char| SEPARATORS.contains(letter));
-        let mut words = words.filter(|it| !it.is_empty() && !FILLERS.contains(it));
-        let (year, month) = match (words.next()?, words.next(), words.next()) {
-            (both, None, _) if both.len() == 6 => both.split_at_checked(4)?,
-            (year, Some(month), None) if year.len() == 4 && is_digits(year) => (year, month),
-            (month, Some(year), None) if year.len() == 4 || year.len() == 2 && month.len() > 1 => {
-                (year, month)
-            }
+        let (year, month) = match words(&text)[..] {
+            [both] if both.len() == 6 => both.split_at_checked(4)?,
+            [year, month] if year.len() == 4 && is_digits(year) => (year, month),
+            [month, year] if year.len() == 4 || year.len() == 2 && month.len() > 1 => (year, month),
             _ => return None,
         };
-        let numbered = number(month).filter(|it| month.len() <= 2 && (1..=12).contains(it));
-        let parts = Parts {
-            year: number(year)?,
-            is_short: year.len() == 2,
-            month: numbered.or_else(|| month_of(month))?,
-            day: 1,
-        };
-        Some(Self {
-            form: Form::Parts(parts),
-            weekday: None,
-            time: None,
-        })
+        Some(Self::of([Some(Parts::new(year, month, "1")?); 3]))
     }
 
-    /// The year, if it is written in full.
-    pub(crate) const fn year(&self) -> Option<i16> {
-        match self.form {
-            Form::Parts(Parts {
-                year,
-                is_short: false,
-                ..
-            })
-            | Form::Numbers {
-                numbers: [_, _, year],
-                is_short: false,
-            } => Some(year),
-            _ => None,
+    const fn of(readings: Readings) -> Self {
+        Self {
+            readings,
+            weekday: None,
+            time: None,
         }
     }
 
-    /// What it is under each of [`DateOrder::ALL`] that gives a month and a day. `None`: no order applies to it.
-    pub(crate) fn by_order(&self) -> Option<[Option<Parts>; 3]> {
-        let Form::Numbers {
-            numbers: [first, second, third],
-            is_short,
-        } = self.form
-        else {
-            return None;
-        };
-        let parts = |year, month, day| {
-            let is_possible = (1..=12).contains(&month) && (1..=31).contains(&day);
-            is_possible.then_some(Parts {
-                year,
-                is_short,
-                month,
-                day,
-            })
-        };
-        Some([
-            parts(third, second, first),
-            parts(third, first, second),
-            parts(first, second, third).filter(|_| is_short),
-        ])
+    /// The year, if it is written in full.
+    pub(crate) fn year(&self) -> Option<i16> {
+        let parts = self.readings.iter().flatten().next()?;
+        (!parts.is_short).then_some(parts.year)
     }
 
     /// The Gregorian day. `order` counts only if the numbers leave a choice, and `calendar` only if the year can be one of its own.
@@ -220,18 +159,13 @@ impl Written {
         calendar: Option<Calendar>,
         today: Option<Date>,
     ) -> Result<Date, &'static str> {
-        let date = match self.form {
-            Form::Day(date) => date,
-            Form::Parts(parts) => parts.day(calendar, today)?,
-            Form::Numbers { .. } => {
-                let by_order = self.by_order().unwrap_or_default();
-                let mut possible = by_order.iter().flatten();
-                let first = *possible.next().ok_or(NO_SUCH_DAY)?;
-                let only = possible.all(|it| *it == first).then_some(first);
-                let parts = order.and_then(|it| by_order[it as usize]).or(only);
-                parts.ok_or(UNCLEAR)?.day(calendar, today)?
-            }
-        };
+        let mut possible = self.readings.into_iter().flatten();
+        let first = possible.next().ok_or(NO_SUCH_DAY)?;
+        let only = possible.all(|parts| parts == first).then_some(first);
+        let parts = order
+            .and_then(|order| self.readings[order as usize])
+            .or(only);
+        let date = parts.ok_or(UNCLEAR)?.day(calendar, today)?;
         let actual = || date.weekday().to_monday_zero_offset() as usize;
         if self.weekday.is_some_and(|named| named != actual()) {
             return Err(OTHER_WEEKDAY);
@@ -241,6 +175,19 @@ impl Written {
 }
 
 impl Parts {
+    /// `None`: no calendar has such a month and day.
+    fn new(year: &str, month: &str, day: &str) -> Option<Self> {
+        let small = |text: &str, max| {
+            number(text).filter(|number| text.len() <= 2 && (1..=max).contains(number))
+        };
+        Some(Self {
+            year: number(year).filter(|_| (2..=4).contains(&year.len()))?,
+            is_short: year.len() == 2,
+            month: small(month, 12).or_else(|| month_of(month))?,
+            day: small(day, 31)?,
+        })
+    }
+
     fn day(self, calendar: Option<Calendar>, today: Option<Date>) -> Result<Date, &'static str> {
         let mut year = self.year;
         if self.is_short {
@@ -300,84 +247,70 @@ fn abbreviates(word: &str, name: &str) -> bool {
 }
 
 /// Reads `2020-03-11`, `2020/3/11`, `2020. 3. 11`, `2020년 3월 11일`, `20200311`, `11 march 2020` and `3/14/2020`.
-fn form(text: &str, today: Option<Date>) -> Result<Form, &'static str> {
-    let is_separator = |letter: char| SEPARATORS.contains(letter);
-    let parts = text.split(is_separator);
-    let mut parts: Vec<&str> = parts
-        .filter(|it| !it.is_empty() && !FILLERS.contains(it))
-        .collect();
-    let named_month = parts
-        .iter()
-        .enumerate()
-        .find_map(|(at, part)| Some((at, month_of(part)?)));
-    let named_month = named_month.map(|(at, month)| {
-        parts.remove(at);
-        month
-    });
-    let numbers: Option<Vec<i16>> = parts.iter().map(|part| number(part)).collect();
-    let lengths: Vec<_> = parts.iter().map(|part| part.len()).collect();
-    let known = |year, is_short, month, day| {
-        Form::Parts(Parts {
-            year,
-            is_short,
-            month,
-            day,
-        })
-    };
-    match (named_month, &lengths[..], numbers.as_deref()) {
-        (Some(month), [1..=2, 4], Some(&[day, year]))
-        | (Some(month), [4, 1..=2], Some(&[year, day])) => Ok(known(year, false, month, day)),
-        (Some(month), [1..=2, 2], Some(&[day, year])) => Ok(known(year, true, month, day)),
-        (Some(_), ..) => Err(DATE),
-        (_, [8], _) => {
-            let part = |range: Range<usize>| parts[0].get(range).and_then(number).ok_or(DATE);
-            Ok(known(part(0..4)?, false, part(4..6)?, part(6..8)?))
+fn readings(text: &str, today: Option<Date>) -> Option<Readings> {
+    let mut words = words(text);
+    let named = words.iter().position(|word| month_of(word).is_some());
+    let month = named.map(|at| words.remove(at));
+    let parts = match (month, &words[..]) {
+        (Some(month), [year, day]) if year.len() == 4 => Parts::new(year, month, day),
+        (Some(month), [day, year]) if year.len() != 3 => Parts::new(year, month, day),
+        (Some(_), _) => return None,
+        (None, [all]) if all.len() == 8 && is_digits(all) => {
+            Parts::new(&all[..4], &all[4..6], &all[6..])
         }
-        (_, [5], _) => {
+        (None, [_]) => {
             let days = text.parse().ok().filter(|days| DAY_NUMBERS.contains(days));
-            days.map(|days: i32| Form::Day(DAY_ZERO + days.days()))
-                .ok_or(DATE)
+            return days.map(|days: i32| of_day(DAY_ZERO + days.days()));
         }
-        (_, [2, 1..=2, 1..=2], Some(&[year, month, day])) if text.contains('년') => {
-            let date = Calendar::Gregorian.day(2000 + year, month, day);
-            date.map(Form::Day).ok_or(NO_SUCH_DAY)
+        (None, [year, month, day]) if year.len() == 2 && text.contains('년') => {
+            Parts::new(&format!("20{year}"), month, day)
         }
-        (_, [1..=2, 1..=2], Some(&[month, day])) if text.contains('월') && !text.contains('년') =>
-        {
-            let today = today.ok_or(DATE)?;
+        (None, [month, day]) if text.contains('월') && !text.contains('년') => {
+            let (today, month, day) = (today?, number(month)?, number(day)?);
             let years = today.year() - 1..=today.year() + 1;
             let dates = years.filter_map(|year| Calendar::Gregorian.day(year, month, day));
-            let nearest = dates.min_by_key(|date| date.duration_since(today).abs());
-            nearest.map(Form::Day).ok_or(DATE)
+            return dates
+                .min_by_key(|date| date.duration_since(today).abs())
+                .map(of_day);
         }
-        _ => three_numbers(parts.into_iter()).ok_or(DATE),
+        _ => return three_numbers(&words),
+    };
+    Some([Some(parts?); 3])
+}
+
+fn three_numbers(words: &[&str]) -> Option<Readings> {
+    let &[first, second, third] = words else {
+        return None;
+    };
+    let year_first = Parts::new(first, second, third);
+    match [first, second, third].map(|word| if is_digits(word) { word.len() } else { 0 }) {
+        [4, 1..=2, 1..=2] => Some([year_first; 3]),
+        [3, 1..=2, 1..=2] if Calendar::Minguo.has_year(number(first)?) => Some([year_first; 3]),
+        [1..=2, 1..=2, 2 | 4] | [2, 1..=2, 1] => Some([
+            Parts::new(third, second, first),
+            Parts::new(third, first, second),
+            year_first,
+        ]),
+        _ => None,
     }
 }
 
-fn three_numbers<'a>(mut parts: impl Iterator<Item = &'a str>) -> Option<Form> {
-    let texts = [parts.next()?, parts.next()?, parts.next()?];
-    if parts.next().is_some() || !texts.iter().all(|it| is_digits(it)) {
-        return None;
-    }
-    let numbers = [number(texts[0])?, number(texts[1])?, number(texts[2])?];
-    let [year, month, day] = numbers;
-    let year_first = Form::Parts(Parts {
-        year,
+fn of_day(date: Date) -> Readings {
+    [Some(Parts {
+        year: date.year(),
         is_short: false,
-        month,
-        day,
-    });
-    match texts.map(str::len) {
-        [4, 1..=2, 1..=2] => Some(year_first),
-        [3, 1..=2, 1..=2] if Calendar::Minguo.has_year(year) => Some(year_first),
-        [1..=2, 1..=2, 4] => Some(Form::Numbers {
-            numbers,
-            is_short: false,
-        }),
-        [1..=2, 1..=2, 2] | [2, 1..=2, 1] => Some(Form::Numbers {
-            numbers,
-            is_short: true,
-        }),
-        _ => None,
-    }
+        month: date.month().into(),
+        day: date.day().into(),
+    }); 3]
+}
+
+fn words(text: &str) -> Vec<&str> {
+    let words = text.split(|letter: char| SEPARATORS.contains(letter));
+    words
+        .filter(|word| !word.is_empty() && !FILLERS.contains(word))
+        .collect()
+}
+
+fn number(text: &str) -> Option<i16> {
+    text.parse().ok().filter(|_| is_digits(text))
 }

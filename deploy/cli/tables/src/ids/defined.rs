@@ -7,7 +7,10 @@ use std::borrow::Cow;
 use quorate_proto::{id_scheme::DefinedScheme, limits::DEFINED_ID_CHARACTERS_MAX};
 use zeroize::Zeroizing;
 
-use crate::{counts, table::plain};
+use crate::{
+    counts::{self, is_digits},
+    table::plain,
+};
 
 pub(super) const ROUNDED: &str = "it is not valid and ends in zeros, as if a spreadsheet had rounded it: export the column again, as text";
 const ZEROS_LOST: &str = "it is too short, as if a spreadsheet had removed its leading zeros: export the column again, as text";
@@ -67,8 +70,4 @@ fn lacks_zeros(scheme: &DefinedScheme, typed: &str, number: &str) -> bool {
         && !typed.starts_with('0')
         && !typed.contains(['-', '/', ' '])
         && (number.len() + 1..=DEFINED_ID_CHARACTERS_MAX).any(is_id)
-}
-
-fn is_digits(text: &str) -> bool {
-    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
 }

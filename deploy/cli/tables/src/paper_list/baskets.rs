@@ -109,49 +109,22 @@ impl Basket {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use jiff::tz::TimeZone;
-    use quorate_proto::v1::{IdSchemeDefinition, ProductSummary, ProgramSummary};
     use serde_json::Value;
 
-    use super::{
-        super::{Extended, read},
-        *,
-    };
+    use super::*;
+    use crate::paper_list::{read, tests};
 
     const VECTORS: &str = include_str!("../../../../../proto/vectors/list-ids.json");
 
     /// Rows of the form `time,id,product,quantity`, with the site, the key and the day of the vectors.
     fn list(rows: &[&str]) -> (Baskets, Vec<Line>) {
-        let products = ["rice", "oil", "sugar"].map(|id| ProductSummary {
-            id: id.to_owned(),
-            decimals: 3,
-            ..ProductSummary::default()
-        });
-        let program = ProgramSummary {
-            id: "food".to_owned(),
-            products: products.to_vec(),
-            id_scheme_definitions: vec![IdSchemeDefinition {
-                name: "HEAD".to_owned(),
-                shapes: vec!["9{8}".to_owned()],
-                checks: Vec::new(),
-            }],
-            ..ProgramSummary::default()
-        };
+        let program = tests::program(&[("rice", "", 3), ("oil", "", 3), ("sugar", "", 3)], "9{8}");
         let key: Vec<u8> = (0xa0..0xc0).collect();
         let context = ListContext {
             site: "11000001".parse().unwrap(),
             key: &PaperListKey::from_bytes(&key).unwrap(),
             program: "food".parse().unwrap(),
-            products: &products,
-            extended: Some(Extended {
-                program: &program,
-                card_keys: &[],
-            }),
-            product: None,
-            unnamed_product: None,
-            scheme: "HEAD",
-            zone: &TimeZone::UTC,
-            now_ms: 1_584_241_200_000,
+            ..tests::context(&program)
         };
         let rows: Vec<_> = rows.iter().map(|it| format!("2020-03-11,{it}")).collect();
         let text = format!("date,time,id,product,quantity\n{}\n", rows.join("\n"));

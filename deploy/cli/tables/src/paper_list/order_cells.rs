@@ -1,10 +1,9 @@
-//! The cells of a list that are read with the summary of its program: its own IDs and cards, decimals, and exceptions.
+//! The cells of a line that depend on its program: the holder, the quantity, its unit, and the grounds.
 
 use quorate_client::NationalId;
 use quorate_proto::{
     ids::{GroundId, ProductId},
     quantity::{Amount, Decimals},
-    v1::ProgramSummary,
 };
 use zeroize::Zeroizing;
 
@@ -12,42 +11,34 @@ use super::ListContext;
 use crate::{
     counts,
     ids::Ids,
+    named,
     table::{folded, plain, usual_unit},
 };
 
-/// A program that takes lines, as a login describes it.
-#[derive(Clone, Copy, Debug)]
-pub struct Extended<'a> {
-    /// Its schemes, products and exceptions.
-    pub program: &'a ProgramSummary,
-    /// The keys that check cards.
-    pub card_keys: &'a [[u8; 32]],
-}
-
-impl Extended<'_> {
+impl ListContext<'_> {
     /// Reads an ID or a card.
-    pub(super) fn citizen(
-        self,
-        cell: &str,
-        ids: &Ids,
-        context: &ListContext,
-    ) -> Result<NationalId, String> {
+    pub(super) fn citizen(&self, cell: &str, ids: &Ids) -> Result<NationalId, String> {
         // Earlier releases have recorded `12345.0` as `12345`, also where `123450` is an ID. Such a line must stay a duplicate.
         let typed = Zeroizing::new(counts::unformatted(cell));
-        let citizen = NationalId::of_scheme(&typed, context.scheme, Some(self.program));
-        if !citizen.is_card() {
-            return Ok(NationalId::new(context.scheme, ids.read(&typed)?.as_str()));
+        let citizen = NationalId::of_scheme(&typed, self.scheme, None);
+        if !citizen.is_card() || !self.summary.takes_lines() {
+            return Ok(NationalId::new(self.scheme, ids.read(&typed)?.as_str()));
         }
-        let read = citizen.read_for(self.program, self.card_keys, context.now_ms);
+        let read = citizen.read_for(self.summary, self.card_keys, self.now_ms);
         read.map(|_| citizen).map_err(|error| error.to_string())
     }
 
+    /// The unit of a product, which is empty for pieces, and its decimals.
+    fn measure(&self, product: ProductId) -> (&str, Decimals) {
+        let mut products = self.summary.products.iter();
+        let product = products.find(|listed| listed.id == product.as_str());
+        let (unit, decimals) = product.map_or(("", 0), |product| (&product.unit, product.decimals));
+        (unit, Decimals::new(decimals).unwrap_or_default())
+    }
+
     /// Reads `12.5`, `12,5` and `12.5 L`.
-    pub(super) fn quantity(self, cell: &str, product: ProductId) -> Result<Amount, String> {
-        let mut products = self.program.products.iter();
-        let product = products.find(|it| it.id == product.as_str());
-        let (unit, decimals) = product.map_or(("", 0), |it| (&it.unit, it.decimals));
-        let decimals = Decimals::new(decimals).unwrap_or_default();
+    pub(super) fn quantity(&self, cell: &str, product: ProductId) -> Result<Amount, String> {
+        let (unit, decimals) = self.measure(product);
         let text = plain(cell).to_lowercase();
         let number = text.trim_end_matches(char::is_alphabetic);
         let named = self
@@ -87,10 +78,8 @@ impl Extended<'_> {
     }
 
     /// Refuses every word but the unit of the product: one that is unknown may be a measure too. A number is that of a pump or a ward.
-    pub(super) fn check_unit(self, cell: &str, product: ProductId) -> Result<(), String> {
-        let mut products = self.program.products.iter();
-        let product = products.find(|it| it.id == product.as_str());
-        let unit = product.map_or("", |it| &it.unit);
+    pub(super) fn check_unit(&self, cell: &str, product: ProductId) -> Result<(), String> {
+        let (unit, _) = self.measure(product);
         let is_counted =
             || usual_unit(&folded(unit)).is_none() && counts::names_pieces(&folded(cell));
         if !cell.contains(char::is_alphabetic) || self.is_name_of(cell, unit) || is_counted() {
@@ -103,13 +92,10 @@ impl Extended<'_> {
     }
 
     /// Whether a word names a unit: as the program does in any language, in the plural, or by a usual word for it.
-    fn is_name_of(self, word: &str, unit: &str) -> bool {
+    fn is_name_of(&self, word: &str, unit: &str) -> bool {
         let word = folded(word);
-        let translated = self
-            .program
-            .languages
-            .iter()
-            .filter_map(|it| it.units.get(unit));
+        let languages = self.summary.languages.iter();
+        let translated = languages.filter_map(|names| names.units.get(unit));
         let mut names = translated
             .map(String::as_str)
             .chain([unit])
@@ -124,34 +110,48 @@ impl Extended<'_> {
         })
     }
 
-    pub(super) fn exception(
-        self,
-        cell: &str,
-        context: &ListContext,
-    ) -> Result<Option<GroundId>, String> {
-        let wanted = plain(cell).to_lowercase();
-        let grounds: Vec<_> = self
-            .program
-            .exceptions
-            .iter()
-            .map(|it| &*it.ground)
-            .collect();
-        if wanted.is_empty() || grounds.contains(&&*wanted) {
-            Ok(wanted.parse().ok())
-        } else if let Some(named) = context
-            .ground_named(cell)
-            .filter(|it| grounds.contains(&it.as_str()))
+    pub(super) fn exception(&self, cell: &str) -> Result<Option<GroundId>, String> {
+        let exceptions = self.summary.exceptions.iter();
+        let grounds: Vec<_> = exceptions.map(|exception| &*exception.ground).collect();
+        match self
+            .ground(cell, &grounds)
+            .filter(|ground| grounds.contains(&ground.as_str()))
         {
-            Ok(Some(named))
-        } else if grounds.is_empty() {
-            Err("the program has no exceptions".to_owned())
-        } else {
-            Err(format!(
+            None if !cell.is_empty() && grounds.is_empty() => {
+                Err("the program has no exceptions".to_owned())
+            }
+            None if !cell.is_empty() => Err(format!(
                 "it must be empty, or one of {}",
                 grounds.join(", ")
-            ))
+            )),
+            ground => Ok(ground),
         }
     }
+
+    /// A ground that the program lacks is passed on: the sale was made, and the ledger judges it.
+    pub(super) fn proxy_ground(&self, cell: &str) -> Result<Option<GroundId>, String> {
+        let grounds = Vec::from_iter(self.summary.proxy_grounds.iter().map(String::as_str));
+        match self.ground(cell, &grounds) {
+            None if !plain(cell).is_empty() => {
+                Err("a ground is named as in the rule, such as `family`".to_owned())
+            }
+            ground => Ok(ground),
+        }
+    }
+
+    /// The one of these `grounds` with this id, or else the ground with this name, or else the cell as an id.
+    fn ground(&self, cell: &str, grounds: &[&str]) -> Option<GroundId> {
+        let languages = self.summary.languages.iter();
+        let names = languages.flat_map(|names| &names.grounds);
+        let known = typed_ground(cell).filter(|typed| grounds.contains(&typed.as_str()));
+        known
+            .or_else(|| named::id(cell, names)?.parse().ok())
+            .or_else(|| typed_ground(cell))
+    }
+}
+
+pub(super) fn typed_ground(cell: &str) -> Option<GroundId> {
+    plain(cell).to_lowercase().parse().ok()
 }
 
 /// Such as `1,250`. A point is read as in a pump's display if the product has three decimals.
@@ -173,56 +173,23 @@ fn may_be_thousands(text: &str, decimals: Decimals) -> bool {
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use jiff::tz::TimeZone;
-    use quorate_client::PaperListKey;
-    use quorate_proto::v1::{Exception, IdSchemeDefinition, ProductSummary};
+    use quorate_proto::v1::Exception;
 
-    use super::{super::PaperList, *};
+    use crate::paper_list::{PaperList, tests};
 
     /// Lines of the form `id;product;quantity;exception;unit`.
     fn read(lines: &[&str]) -> PaperList {
-        let products = [("petrol", "L", 3), ("credit", "USD", 2)];
-        let products = products.map(|(id, unit, decimals)| ProductSummary {
-            id: id.to_owned(),
-            unit: unit.to_owned(),
-            decimals,
-            ..ProductSummary::default()
+        let mut program = tests::program(&[("petrol", "L", 3), ("credit", "USD", 2)], "A{2,3}9{4}");
+        program.exceptions.push(Exception {
+            ground: "ambulance".to_owned(),
+            lifts_limits: true,
         });
-        let program = ProgramSummary {
-            id: "fuel".to_owned(),
-            products: products.to_vec(),
-            id_scheme_definitions: vec![IdSchemeDefinition {
-                name: "PLATE".to_owned(),
-                shapes: vec!["A{2,3}9{4}".to_owned()],
-                checks: Vec::new(),
-            }],
-            exceptions: vec![Exception {
-                ground: "ambulance".to_owned(),
-                lifts_limits: true,
-            }],
-            ..ProgramSummary::default()
-        };
-        let context = ListContext {
-            site: "P-0001".parse().unwrap(),
-            key: &PaperListKey::from_bytes(&[5; 32]).unwrap(),
-            program: "fuel".parse().unwrap(),
-            products: &products,
-            extended: Some(Extended {
-                program: &program,
-                card_keys: &[],
-            }),
-            product: None,
-            unnamed_product: products[0].id.parse().ok(),
-            scheme: "PLATE",
-            zone: &TimeZone::UTC,
-            now_ms: 1_584_241_200_000,
-        };
         let lines: String = lines
             .iter()
             .map(|line| format!("2020-03-11;09:05;{line}\n"))
             .collect();
         let text = format!("date;time;id;product;quantity;exception;unit\n{lines}");
-        super::super::read(text.as_bytes(), &context).unwrap()
+        super::super::read(text.as_bytes(), &tests::context(&program)).unwrap()
     }
 
     #[test]

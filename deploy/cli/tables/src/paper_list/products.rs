@@ -18,7 +18,7 @@ pub(super) fn name_in<'r>(row: &'r Row<'_>, context: &ListContext) -> &'r str {
 
 /// Refuses a row without a product whose sheet has another in its name than the one that the row would get.
 pub(super) fn check_sheet(row: &Row<'_>, name: &str, context: &ListContext) -> Result<(), Fault> {
-    let is_open = name.is_empty() && context.products.len() > 1;
+    let is_open = name.is_empty() && context.summary.products.len() > 1;
     let (true, Some(sheet), Some(default)) = (is_open, row.sheet(), context.unnamed_product) else {
         return Ok(());
     };
@@ -38,13 +38,13 @@ pub(super) fn check_sheet(row: &Row<'_>, name: &str, context: &ListContext) -> R
 pub(super) fn of_line(cell: &str, context: &ListContext) -> Result<ProductId, String> {
     if cell.is_empty() {
         let named = context.product.or(context.unnamed_product);
-        let only = (context.products.len() <= 1).then(|| context.first_product());
+        let only = (context.summary.products.len() <= 1).then(|| context.first_product());
         return named.or(only).ok_or_else(|| {
             "is missing, and the program has several: name it in every line, also below a merged cell, or give --product for all lines or --default-product for those without one".to_owned()
         });
     }
     let Some(product) = find(cell, context) else {
-        let ids: Vec<_> = context.products.iter().map(|it| &*it.id).collect();
+        let ids: Vec<_> = context.summary.products.iter().map(|it| &*it.id).collect();
         return Err(format!("it must be one of {}", ids.join(", ")));
     };
     match context.product {
@@ -58,7 +58,7 @@ pub(super) fn of_line(cell: &str, context: &ListContext) -> Result<ProductId, St
 /// The product with this id, or else with this name, or else with this name in one of the program's languages.
 fn find(cell: &str, context: &ListContext) -> Option<ProductId> {
     let fold = |name: &str| plain(name).to_lowercase().replace(' ', "");
-    let (wanted, products) = (fold(cell), context.products.iter());
+    let (wanted, products) = (fold(cell), context.summary.products.iter());
     let by_id = products.clone().find(|product| product.id == wanted);
     let mut by_name = products.clone().filter(|it| fold(&it.name) == wanted);
     let found = by_id.or_else(|| by_name.next().filter(|_| by_name.next().is_none()));
@@ -97,7 +97,7 @@ fn mentioned_in<'c>(text: &str, context: &'c ListContext) -> Vec<&'c str> {
         };
         !name.is_empty() && rests.any(ends_word)
     };
-    let ids = context.products.iter().map(|it| (&it.id, &it.id));
+    let ids = context.summary.products.iter().map(|it| (&it.id, &it.id));
     let found = ids
         .chain(names(context))
         .filter(|(_, name)| is_mentioned(words(name)));
@@ -106,28 +106,20 @@ fn mentioned_in<'c>(text: &str, context: &'c ListContext) -> Vec<&'c str> {
 
 /// The id of each product with each of its names.
 fn names<'c>(context: &'c ListContext) -> impl Iterator<Item = (&'c String, &'c String)> {
-    let own = context.products.iter().map(|it| (&it.id, &it.name));
-    own.chain(context.languages().iter().flat_map(|it| &it.products))
+    let own = context.summary.products.iter().map(|it| (&it.id, &it.name));
+    let languages = context.summary.languages.iter();
+    own.chain(languages.flat_map(|names| &names.products))
 }
 
 #[cfg(test)]
 mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
-    use jiff::tz::TimeZone;
-    use quorate_client::PaperListKey;
-    use quorate_proto::v1::{Exception, Names, ProductSummary, ProgramSummary};
+    use quorate_proto::v1::{Exception, Names, ProgramSummary};
 
-    use super::{
-        super::{Extended, PaperList, read},
-        *,
-    };
+    use crate::paper_list::{ListContext, PaperList, read, tests};
     use crate::table::{Source, tests::xlsx};
 
     fn read_source(source: Source<'_>, unnamed_product: Option<&str>) -> PaperList {
-        let products = ["rice", "sugar"].map(|id| ProductSummary {
-            id: id.to_owned(),
-            ..ProductSummary::default()
-        });
         let pairs = |pairs: &[(&str, &str)]| {
             let owned = pairs
                 .iter()
@@ -140,7 +132,6 @@ mod tests {
             ..Names::default()
         };
         let program = ProgramSummary {
-            products: products.to_vec(),
             proxy_grounds: vec!["family".to_owned()],
             exceptions: vec![Exception {
                 ground: "flood".to_owned(),
@@ -154,22 +145,12 @@ mod tests {
                 names(&[("sugar", "चीनी")], &[("family", "परिवार")]),
                 names(&[("rice", "Grain"), ("sugar", "grain")], &[]),
             ],
-            ..ProgramSummary::default()
+            ..tests::program(&[("rice", "", 0), ("sugar", "", 0)], "9")
         };
         let context = ListContext {
-            site: "P-0001".parse().unwrap(),
-            key: &PaperListKey::from_bytes(&[5; 32]).unwrap(),
-            program: "food".parse().unwrap(),
-            products: &products,
-            extended: Some(Extended {
-                program: &program,
-                card_keys: &[],
-            }),
-            product: None,
-            unnamed_product: unnamed_product.map(|it| it.parse().unwrap()),
+            unnamed_product: unnamed_product.map(|id| id.parse().unwrap()),
             scheme: "KR-RRN",
-            zone: &TimeZone::UTC,
-            now_ms: 1_584_241_200_000,
+            ..tests::context(&program)
         };
         read(source, &context).unwrap()
     }

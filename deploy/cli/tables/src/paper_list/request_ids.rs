@@ -73,7 +73,7 @@ impl Numbering<'_> {
         let sale = SaleRequest {
             product: Some(entry.product),
             proxy,
-            ..SaleRequest::new(citizen, context.program, entry.quantity)
+            ..SaleRequest::new(citizen, context.program, entry.exact.whole_up())
         };
         Line {
             number: entry.line,
@@ -86,9 +86,8 @@ impl Numbering<'_> {
                 answered_at_ms: None,
                 sale,
             },
-            exact: context
-                .extended
-                .map(|_| SaleLine::new(Some(entry.product), entry.exact)),
+            exact: (context.summary.takes_lines())
+                .then(|| SaleLine::new(Some(entry.product), entry.exact)),
             exception: entry.exception,
             repeats: Some(first).filter(|first| *first != entry.line),
             former_ids: Vec::new(),
@@ -99,7 +98,7 @@ impl Numbering<'_> {
     fn add_former_ids(&mut self, line: &mut Line, entry: &Entry) {
         let number = national_id::normalize(&entry.number);
         let current = self.content(entry, &number);
-        if self.context.extended.is_some() {
+        if self.context.summary.takes_lines() {
             let (product, proxy_ground) = entry.formerly;
             if (product, proxy_ground) != (entry.product, entry.proxy_ground) {
                 let former = ListLine {
@@ -112,7 +111,7 @@ impl Numbering<'_> {
             }
             return;
         }
-        let typed = Zeroizing::new(entry.number.replace('-', ""));
+        let typed = Zeroizing::new(entry.typed.replace('-', ""));
         // They refused any other spelling.
         let differs_by_case = typed.eq_ignore_ascii_case(&number);
         let former = ListLine {
@@ -149,7 +148,7 @@ impl Numbering<'_> {
             product: Some(entry.product).filter(|it| *it != self.context.first_product()),
             sold_at_ms: entry.sold_at_ms,
             number,
-            quantity: entry.quantity,
+            quantity: entry.exact.whole_up(),
             proxy_ground: entry.proxy_ground,
         }
     }

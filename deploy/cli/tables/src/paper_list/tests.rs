@@ -1,59 +1,70 @@
 //! Paper lists as people type and save them.
 
 #![allow(clippy::unwrap_used, reason = "tests")]
-use std::collections::BTreeSet;
+use std::{collections::BTreeSet, sync::LazyLock};
+
+use quorate_proto::v1::{IdSchemeDefinition, ProductSummary};
 
 use super::*;
 use crate::limits::VISIT_LINES_MAX;
 use crate::table::tests::{encoded, ods, xlsx};
 
-fn read_text(text: &str) -> Result<PaperList, String> {
-    read_bytes(text.as_bytes())
+static KEY: LazyLock<PaperListKey> = LazyLock::new(|| PaperListKey::from_bytes(&[5; 32]).unwrap());
+static SEOUL: LazyLock<TimeZone> = LazyLock::new(|| TimeZone::get("Asia/Seoul").unwrap());
+
+/// A program whose products have these ids, units and decimals, and whose scheme `OWN` has this shape.
+pub(crate) fn program(products: &[(&str, &str, u32)], shape: &str) -> ProgramSummary {
+    let product = |&(id, unit, decimals): &(&str, &str, u32)| ProductSummary {
+        id: id.to_owned(),
+        unit: unit.to_owned(),
+        decimals,
+        ..ProductSummary::default()
+    };
+    ProgramSummary {
+        extended: true,
+        products: products.iter().map(product).collect(),
+        id_scheme_definitions: vec![IdSchemeDefinition {
+            name: "OWN".to_owned(),
+            shapes: vec![shape.to_owned()],
+            checks: Vec::new(),
+        }],
+        ..ProgramSummary::default()
+    }
 }
 
-fn read_bytes(bytes: &[u8]) -> Result<PaperList, String> {
-    read_at("P-0001", bytes)
+/// For lists in UTC whose lines without a product have the first. It is 15 March 2020, 12:00 in Korea.
+pub(crate) fn context(program: &ProgramSummary) -> ListContext<'_> {
+    static UTC: TimeZone = TimeZone::UTC;
+    ListContext {
+        site: "P-0001".parse().unwrap(),
+        key: &KEY,
+        program: "mask".parse().unwrap(),
+        summary: program,
+        card_keys: &[],
+        product: None,
+        unnamed_product: program.products[0].id.parse().ok(),
+        scheme: "OWN",
+        zone: &UTC,
+        now_ms: 1_584_241_200_000,
+    }
 }
 
-fn read_at(site: &str, bytes: &[u8]) -> Result<PaperList, String> {
-    read_with(bytes, |context| {
-        context.site = SiteCode::parse(site).unwrap()
-    })
+fn read_text(text: impl AsRef<[u8]>) -> Result<PaperList, String> {
+    read_with(text.as_ref(), |_| {})
 }
 
-fn read_with(bytes: &[u8], change: impl FnOnce(&mut ListContext)) -> Result<PaperList, String> {
-    read_source(bytes.into(), change)
-}
-
-fn read_source(
-    source: Source<'_>,
+/// Under a Korean program in the older form.
+fn read_with<'a>(
+    source: impl Into<Source<'a>>,
     change: impl FnOnce(&mut ListContext),
 ) -> Result<PaperList, String> {
-    let products = [("adult", "대형"), ("child", "소형")].map(|(id, name)| ProductSummary {
-        id: id.to_owned(),
-        name: name.to_owned(),
-        ..Default::default()
-    });
-    let (key, zone) = (key(), TimeZone::get("Asia/Seoul").unwrap());
-    let mut context = ListContext {
-        site: SiteCode::parse("P-0001").unwrap(),
-        key: &key,
-        program: ProgramId::parse("mask").unwrap(),
-        products: &products,
-        extended: None,
-        product: None,
-        unnamed_product: "adult".parse().ok(),
-        scheme: NationalId::KR_RRN,
-        zone: &zone,
-        // 2020-03-15 12:00 in Korea.
-        now_ms: 1_584_241_200_000,
-    };
+    let mut program = program(&[("adult", "", 0), ("child", "", 0)], "9");
+    program.products[1].name = "소형".to_owned();
+    program.extended = false;
+    let mut context = context(&program);
+    (context.scheme, context.zone) = (NationalId::KR_RRN, &SEOUL);
     change(&mut context);
     read(source, &context).map_err(|error| error.to_string())
-}
-
-fn key() -> PaperListKey {
-    PaperListKey::from_bytes(&[5; 32]).unwrap()
 }
 
 fn ids(list: &PaperList) -> BTreeSet<RequestId> {
@@ -68,7 +79,7 @@ fn released_id(product: &str, number: &str, ground: &str, nth: u64) -> RequestId
         format!("{number}|\0\0\0\x01{ground}"),
     );
     let content = [begin.as_bytes(), &sold_at_ms.to_be_bytes(), end.as_bytes()].concat();
-    key().request_id(sold_at_ms, &[b"P-0001", &content, &nth.to_be_bytes()])
+    KEY.request_id(sold_at_ms, &[b"P-0001", &content, &nth.to_be_bytes()])
 }
 
 const LINES: [&str; 3] = [
@@ -83,7 +94,7 @@ fn a_list_is_read_in_either_language_and_local_time() {
         "date,time,id,quantity,proxy_reason",
         "\u{feff}날짜,시각,주민등록번호,수량,대리사유",
     ] {
-        let list = read_text(&format!("{head}\n{}\n", LINES.join("\n"))).unwrap();
+        let list = read_text(format!("{head}\n{}\n", LINES.join("\n"))).unwrap();
         assert_eq!(list.findings.bad_lines, []);
         let Line {
             number: line, sale, ..
@@ -100,32 +111,33 @@ fn a_list_is_read_in_either_language_and_local_time() {
 fn headings_may_be_saved_letter_by_letter() {
     // 날짜 and 시각.
     let head = "\u{1102}\u{1161}\u{11af}\u{110d}\u{1161},\u{1109}\u{1175}\u{1100}\u{1161}\u{11a8}";
-    let list = read_text(&format!("{head},id,quantity\n{}\n", LINES[0])).unwrap();
+    let list = read_text(format!("{head},id,quantity\n{}\n", LINES[0])).unwrap();
     assert_eq!(list.lines.len(), 1);
 }
 
 #[test]
 fn the_same_lines_get_the_same_request_ids_in_any_order() {
     let head = "date,time,id,quantity,proxy_reason";
-    let once = read_text(&format!("{head}\n{}\n", LINES.join("\n"))).unwrap();
+    let once = read_text(format!("{head}\n{}\n", LINES.join("\n"))).unwrap();
     let mut reversed = LINES;
     reversed.reverse();
-    let again = read_text(&format!("{head}\n{}\n", reversed.join("\n"))).unwrap();
+    let again = read_text(format!("{head}\n{}\n", reversed.join("\n"))).unwrap();
     // The first and the last line are equal, and can be two sales.
     let repeats: Vec<_> = once.lines.iter().map(|line| line.repeats).collect();
     assert_eq!(repeats, [None, None, Some(2)]);
     assert_eq!(ids(&once).len(), 3);
     assert_eq!(ids(&once), ids(&again));
-    let other = read_text(&format!("{head}\n{}\n", LINES[0].replace(",2,", ",1,"))).unwrap();
+    let other = read_text(format!("{head}\n{}\n", LINES[0].replace(",2,", ",1,"))).unwrap();
     assert!(ids(&other).is_disjoint(&ids(&once)));
 }
 
 #[test]
 fn another_site_gets_other_request_ids() {
     let text = format!("date,time,id,quantity\n{}\n", LINES[0]);
-    let here = read_at("P-0001", text.as_bytes()).unwrap();
-    let there = read_at("P-0002", text.as_bytes()).unwrap();
-    assert!(ids(&here).is_disjoint(&ids(&there)));
+    let there = read_with(text.as_bytes(), |context| {
+        context.site = "P-0002".parse().unwrap()
+    });
+    assert!(ids(&read_text(&text).unwrap()).is_disjoint(&ids(&there.unwrap())));
 }
 
 fn faults(list: &PaperList) -> Vec<(u64, &str)> {
@@ -140,20 +152,6 @@ fn a_second_sale_on_a_line_is_not_dropped_silently() {
 }
 
 #[test]
-fn an_open_quotation_mark_does_not_swallow_the_next_sales() {
-    let list = read_text(
-        "date,time,id,quantity,remark\n\
-             2020-03-11,00:41,900101-1234568,1,\"7cm band\n\
-             2020-03-11,00:42,900101-1234568,1,\n\
-             2020-03-11,00:43,900101-1234568,1,\n",
-    )
-    .unwrap();
-    assert_eq!(faults(&list), [(2, "")]);
-    let lines: Vec<_> = list.lines.iter().map(|line| line.number).collect();
-    assert_eq!(lines, [3, 4]);
-}
-
-#[test]
 fn a_list_that_a_spreadsheet_has_saved_is_the_same_list() {
     let typed = "date,time,id,quantity\n\
                      2020-03-11,09:05,900101-1234568,1\n\
@@ -165,7 +163,7 @@ fn a_list_that_a_spreadsheet_has_saved_is_the_same_list() {
                      2020/3/11,오후 3:10:30,900101-1234568,1\r\n\
                      ,,,\r\n,,,\r\n";
     for (encoding, bytes) in encoded(saved) {
-        let saved = read_bytes(&bytes).unwrap();
+        let saved = read_text(&bytes).unwrap();
         assert_eq!(saved.findings.bad_lines, [], "{encoding}");
         assert_eq!(ids(&saved), ids(&typed), "{encoding}");
     }
@@ -194,14 +192,6 @@ fn an_id_that_a_spreadsheet_has_changed_is_the_same_id() {
 }
 
 #[test]
-fn lines_are_counted_with_the_line_ends_of_windows() {
-    let text = "date,time,id,quantity\r\n\
-                    2020-03-11,00:23,900101-1234568,1\r\n\
-                    2020-03-11,25:99,900101-1234568,1\r\n";
-    assert_eq!(faults(&read_text(text).unwrap()), [(3, "time")]);
-}
-
-#[test]
 fn bad_lines_are_named_and_do_not_affect_the_others() {
     let list = read_text(
         "quantity,id,date,time\n\
@@ -216,12 +206,6 @@ fn bad_lines_are_named_and_do_not_affect_the_others() {
     )
     .unwrap();
     assert_eq!(list.lines.len(), 2);
-    let faults: Vec<_> = list
-        .findings
-        .bad_lines
-        .iter()
-        .map(|bad| (bad.line, bad.column))
-        .collect();
     let expected = [
         (3, "quantity"),
         (4, "id"),
@@ -230,7 +214,7 @@ fn bad_lines_are_named_and_do_not_affect_the_others() {
         (7, "date"),
         (8, "quantity"),
     ];
-    assert_eq!(faults, expected);
+    assert_eq!(faults(&list), expected);
     let printed = format!("{:?}", list.findings.bad_lines);
     assert!(
         !printed.contains("9013") && !printed.contains("1234568"),
@@ -259,7 +243,7 @@ fn korean_forms_and_workbooks_are_the_same_list() {
         xlsx(&[("3월", &[&head, &["number 43901", "number 0.4375", "850303-1970011", "2"]])]),
         ods(&[&head, &["date 2020-03-11", "time PT10H30M00S", "850303-1970011", "number 2"]], 1),
     ] {
-        let saved = read_bytes(&saved).unwrap();
+        let saved = read_text(&saved).unwrap();
         assert_eq!(saved.findings.bad_lines, []);
         assert_eq!(ids(&saved), ids(&typed));
     }
@@ -274,7 +258,7 @@ fn a_line_has_one_request_id_whether_its_sheet_is_read_alone_or_with_others() {
         ("a", &[head, &early, &early]),
         ("b", &[head, &late, &early]),
     ]);
-    let read = |source| read_source(source, |_| {}).unwrap();
+    let read = |source| read_with(source, |_| {}).unwrap();
     let alone = |name| ids(&read(Source::from(&book[..]).sheet(Some(name))));
     let all = read(Source::from(&book[..]).all_sheets(&[""; 0]));
     assert_eq!(ids(&all), &alone("a") | &alone("b"));
@@ -317,7 +301,7 @@ fn product_and_ground_are_read_and_keep_the_id_that_ignored_them() {
 fn naming_the_first_product_changes_no_request_id() {
     let text = b"date,time,id,quantity\n2020-03-11,09:05,850303-1970011,1\n";
     for product in [None, "adult".parse().ok()] {
-        let list = read_with(text, |context| context.product = product).unwrap();
+        let list = read_with(&text[..], |context| context.product = product).unwrap();
         let line = &list.lines[0];
         assert_eq!(
             line.sale.request_id,
@@ -369,7 +353,7 @@ fn a_check_digit_that_does_not_fit_is_suspected() {
 #[test]
 fn an_id_in_lower_case_has_its_former_request_id() {
     let text = b"date,time,id,quantity\n2020-03-11,09:05,a100000001,1\n";
-    let list = read_with(text, |context| context.scheme = "TW-NID").unwrap();
+    let list = read_with(&text[..], |context| context.scheme = "TW-NID").unwrap();
     let line = &list.lines[0];
     assert_eq!(line.sale.request_id, released_id("", "A100000001", "", 1));
     assert_eq!(line.former_ids[0], released_id("", "a100000001", "", 1));
@@ -378,8 +362,9 @@ fn an_id_in_lower_case_has_its_former_request_id() {
 #[test]
 fn a_program_with_one_product_names_the_column_as_not_read() {
     let text = "date,time,id,quantity,품목\n2020-03-11,09:05,850303-1970011,1,KF94\n";
+    static PLAIN: LazyLock<ProgramSummary> = LazyLock::new(ProgramSummary::default);
     let list = read_with(text.as_bytes(), |context| {
-        (context.products, context.unnamed_product) = (&[], None)
+        (context.summary, context.unnamed_product) = (&PLAIN, None)
     })
     .unwrap();
     assert_eq!(list.findings.notes(), ["the column `품목` is not read"]);

@@ -199,7 +199,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use jiff::civil::date;
-    use quorate_proto::register::statement::Statement;
+    use quorate_proto::register::update::RowUpdate;
 
     use super::{Conflict::*, *};
     use crate::register::sample;
@@ -351,7 +351,7 @@ mod tests {
                 let reversed = join((2..).zip(rows.iter().rev()), may(1), may(today));
                 assert_eq!(stated, reversed.0, "{file:?} on day {today}");
                 let read =
-                    Statement::read_with(&stated.values, stated.additions.as_ref(), &program);
+                    RowUpdate::read_with(&stated.values, stated.additions.as_ref(), &program);
                 let stored = read.unwrap().values;
                 // Two permits fit on all days. Of more, the row has all that are to come, or says that it does not.
                 let days = match (file.len(), conflict) {

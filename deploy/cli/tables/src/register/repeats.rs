@@ -10,31 +10,21 @@ use std::{
 };
 
 use jiff::{Timestamp, civil::Date};
-use quorate_proto::{admin::HolderRow, id_scheme::DefinedScheme, v1::CitizenId};
+use quorate_proto::{admin::FileRow, id_scheme::DefinedScheme, v1::CitizenId};
 
 use super::{
-    RegisterContext, layout, legacy_permits,
+    RegisterContext, layout,
     only_ids::read_column,
     permits::{self, Conflict, Stated},
 };
-use crate::{Damage, Findings, Sheets, Source, TableError, limits::CONFLICTS_LISTED_MAX};
-
-/// What a row of the cluster's register can hold.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Room {
-    /// One permit and no site, as before cluster version 8.
-    OnePermit,
-    /// Two permits, each with a site.
-    TwoPermits {
-        /// The day whose state the file has.
-        dated: Date,
-    },
-}
+use crate::{
+    Damage, Findings, Sheets, Source, TableError, limits::CONFLICTS_LISTED_MAX,
+    table::first_and_more,
+};
 
 /// What becomes of the rows of a file whose holders have several.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct Repeats {
-    room: Room,
     /// By line. The last row of a holder gets the values of all their rows together, and the others get none.
     lines: Vec<(u64, Option<Arc<Stated>>)>,
     /// At most one for each holder, with its two lines.
@@ -54,20 +44,16 @@ struct Candidate {
 struct Pool(HashSet<Arc<Stated>>);
 
 impl Repeats {
-    /// Reads the IDs of a file, and the whole of it if any of them is repeated.
+    /// Reads the IDs of a file, and the whole of it if any of them is repeated. `dated`: the day whose state the file has.
     ///
     /// # Errors
     /// See [`TableError`].
     pub fn find(
         source: &Source<'_>,
         context: &RegisterContext,
-        room: Room,
+        dated: Date,
     ) -> Result<Self, TableError> {
-        let mut repeats = Self {
-            room,
-            lines: Vec::new(),
-            conflicts: Vec::new(),
-        };
+        let mut repeats = Self::default();
         let repeated = repeated_hashes(source, context)?;
         if repeated.is_empty() {
             return Ok(repeats);
@@ -91,7 +77,7 @@ impl Repeats {
         })?;
         let now = Timestamp::from_millisecond(context.now_ms).unwrap_or_default();
         let today = context.program.zone().to_datetime(now).date();
-        repeats.join(candidates, pool, today);
+        repeats.join(candidates, pool, dated, today);
         Ok(repeats)
     }
 
@@ -103,13 +89,9 @@ impl Repeats {
         &self,
         source: Source<'_>,
         context: &RegisterContext,
-        mut take: impl FnMut(HolderRow) -> ControlFlow<()>,
+        mut take: impl FnMut(FileRow) -> ControlFlow<()>,
     ) -> Result<Findings, TableError> {
-        let mut has_lost_sites = false;
         let mut findings = super::read(source, context, |mut row| {
-            if self.room == Room::OnePermit {
-                has_lost_sites |= row.additions.take().is_some();
-            }
             let found = self
                 .lines
                 .binary_search_by_key(&row.line, |(line, _)| *line);
@@ -122,16 +104,13 @@ impl Repeats {
                 }
             }
         })?;
-        if has_lost_sites {
-            findings.note(|| "the column of own sites is not read until nodes and gateways have cluster version 8".to_owned());
-        }
         findings.repeats = self
             .lines
             .iter()
             .filter(|(_, values)| values.is_none())
             .count() as u64;
         for alike in self.conflicts.chunk_by(|one, other| one.0 == other.0) {
-            let note = note(alike, self.room, &findings.sheets);
+            let note = note(alike, &findings.sheets);
             if alike[0].0 == Conflict::Contradiction {
                 findings.suspect(Damage::Contradictions, || note);
             } else {
@@ -141,19 +120,11 @@ impl Repeats {
         Ok(findings)
     }
 
-    fn join(&mut self, mut candidates: Vec<Candidate>, mut pool: Pool, today: Date) {
+    fn join(&mut self, mut candidates: Vec<Candidate>, mut pool: Pool, dated: Date, today: Date) {
         candidates.sort_unstable_by_key(|it| (it.holder, it.line));
         for rows in candidates.chunk_by(|one, other| one.holder == other.holder) {
             let lines = rows.iter().map(|it| (it.line, &*it.values));
-            let (values, conflict) = match self.room {
-                Room::TwoPermits { dated } => permits::join(lines, dated, today),
-                Room::OnePermit => {
-                    let lines = lines.map(|(line, it)| (line, &it.values));
-                    let (values, conflict) = legacy_permits::join(lines, today);
-                    let additions = None;
-                    (Stated { values, additions }, conflict)
-                }
-            };
+            let (values, conflict) = permits::join(lines, dated, today);
             let mut values = Some(pool.share(values));
             self.lines
                 .extend(rows.iter().rev().map(|it| (it.line, values.take())));
@@ -205,19 +176,13 @@ fn hash(seed: u8, id: &CitizenId) -> u64 {
 }
 
 /// `conflicts`: at least one, all of one kind.
-fn note(conflicts: &[(Conflict, [u64; 2])], room: Room, sheets: &Sheets) -> String {
+fn note(conflicts: &[(Conflict, [u64; 2])], sheets: &Sheets) -> String {
     let pairs = conflicts.iter().take(CONFLICTS_LISTED_MAX);
-    let mut listed: Vec<_> = pairs
-        .map(|(_, lines)| lines.map(|it| sheets.short(it)).join(" and "))
-        .collect();
-    let more = conflicts.len() - listed.len();
-    listed.extend((more > 0).then(|| format!("and {more} more")));
+    let pairs = pairs.map(|(_, lines)| lines.map(|line| sheets.short(line)).join(" and "));
+    let listed = first_and_more(pairs, conflicts.len());
     let what = match conflicts[0].0 {
         Conflict::Contradiction => {
             "these lines give one holder different values, and the later one counts"
-        }
-        Conflict::Deferral if room == Room::OnePermit => {
-            "these lines give one holder two permits that do not fit into one row before cluster version 8, so import the file again on the day that the second begins"
         }
         Conflict::Deferral => {
             "a row has room for two permits, and these lines add a third, so import the file again while the second runs"

@@ -6,8 +6,19 @@ use quorate_proto::{
     quantity::Amount,
 };
 
+use super::RegisterContext;
+
 /// The name of the scheme that it defines.
-pub(crate) const SCHEME: &str = "BOOK";
+const SCHEME: &str = "BOOK";
+
+/// For that scheme, on 4 March 2026 at 15:00 UTC.
+pub(crate) const fn context(program: &Program) -> RegisterContext<'_> {
+    RegisterContext {
+        program,
+        scheme: SCHEME,
+        now_ms: 1_772_636_400_000,
+    }
+}
 
 /// With the classes `small` and `large`, and IDs of these shapes.
 pub(crate) fn program(shapes: &[&str], counts_members: bool) -> Program {

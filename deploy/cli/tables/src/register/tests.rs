@@ -1,5 +1,6 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+use jiff::civil::Date;
 use quorate_proto::admin::Entitlement;
 
 use super::*;
@@ -8,18 +9,9 @@ use crate::table::tests::encoded;
 const HEADER: &str = "id,class,members,until,then\n";
 
 /// Each row as `line id class members until then`, and the findings.
-fn read_as(
-    program: &Program,
-    scheme: &str,
-    bytes: &[u8],
-) -> Result<(Vec<String>, Findings), TableError> {
-    let context = RegisterContext {
-        program,
-        scheme,
-        now_ms: 1_584_241_200_000,
-    };
+fn read_as(context: &RegisterContext, bytes: &[u8]) -> Result<(Vec<String>, Findings), TableError> {
     let mut rows = Vec::new();
-    let findings = read(bytes, &context, |row| {
+    let findings = read(bytes, context, |row| {
         let (id, it) = (
             row.citizen.unwrap(),
             Entitlement::from(&row.values.unwrap()),
@@ -36,8 +28,7 @@ fn read_as(
 
 fn read_text(shapes: &[&str], text: &str) -> (Vec<String>, Findings) {
     read_as(
-        &sample::program(shapes, true),
-        sample::SCHEME,
+        &sample::context(&sample::program(shapes, true)),
         text.as_bytes(),
     )
     .unwrap()
@@ -58,7 +49,7 @@ fn rows_are_read_as_people_save_them() {
     let text = "Register\r\nPlate;Category;Household size;Valid until;Then\r\n\
         cab-1234;SMALL;3,00;14.05.2026;Large household\r\nKA 0001;other;1;;\r\n";
     for (name, bytes) in encoded(text) {
-        let (rows, findings) = read_as(&program, sample::SCHEME, &bytes).unwrap();
+        let (rows, findings) = read_as(&sample::context(&program), &bytes).unwrap();
         assert_eq!(
             rows,
             ["3 CAB1234 small 3 2026-05-14 large", "4 KA0001 other 1"],
@@ -71,11 +62,7 @@ fn rows_are_read_as_people_save_them() {
 #[test]
 fn a_column_that_is_absent_gives_no_value_and_an_empty_cell_gives_an_empty_one() {
     let program = sample::program(&["9{6}"], false);
-    let context = RegisterContext {
-        program: &program,
-        scheme: sample::SCHEME,
-        now_ms: 1_584_241_200_000,
-    };
+    let context = sample::context(&program);
     let values = |text: &str| {
         let mut values = Vec::new();
         let findings = read(text.as_bytes(), &context, |row| {
@@ -163,43 +150,31 @@ fn what_a_spreadsheet_has_done_to_an_id_is_named() {
 #[test]
 fn two_rows_of_one_holder_are_noted_if_they_differ() {
     let rows = "AB-1,small,1,,\nAB-2,small,1,,\nab 1,large,1,,\nAB2,Small,1,,\n";
-    let context = RegisterContext {
-        program: &sample::program(&["A{2}9"], true),
-        scheme: sample::SCHEME,
-        now_ms: 0,
-    };
+    let program = sample::program(&["A{2}9"], true);
+    let context = sample::context(&program);
     let (text, mut taken) = (format!("{HEADER}{rows}AB3,small,1,,\n"), Vec::new());
     let source = Source::from(text.as_bytes());
-    let findings = Repeats::find(
-        &source,
-        &context,
-        Room::TwoPermits {
-            dated: jiff::civil::Date::ZERO,
-        },
-    )
-    .unwrap()
-    .read(source, &context, |row| {
-        taken.push(format!("{} {}", row.line, row.values.unwrap().class));
-        ControlFlow::Continue(())
-    })
-    .unwrap();
+    let findings = Repeats::find(&source, &context, Date::ZERO)
+        .unwrap()
+        .read(source, &context, |row| {
+            taken.push(format!("{} {}", row.line, row.values.unwrap().class));
+            ControlFlow::Continue(())
+        })
+        .unwrap();
     assert_eq!(taken, ["4 large", "5 small", "6 small"]);
     assert_eq!((findings.repeats, findings.notes().len()), (2, 0));
     assert!(findings.suspicions[&Damage::Contradictions].ends_with(": 2 and 4"));
 }
 
 #[test]
-fn only_the_column_own_site_names_sites_and_only_for_a_cluster_that_has_room() {
-    let context = RegisterContext {
-        program: &sample::program(&["9{6}"], true),
-        scheme: sample::SCHEME,
-        now_ms: 0,
-    };
-    let sites = |header: &str, room| {
+fn only_the_column_own_site_names_sites() {
+    let program = sample::program(&["9{6}"], true);
+    let context = sample::context(&program);
+    let sites = |header: &str| {
         let rows = "123456,small,1,0102\n123457,small,1,\n123458,small,1,Main Street\n";
         let (text, mut sites) = (format!("id,class,members,{header}\n{rows}"), Vec::new());
         let source = Source::from(text.as_bytes());
-        let repeats = Repeats::find(&source, &context, room).unwrap();
+        let repeats = Repeats::find(&source, &context, Date::ZERO).unwrap();
         let findings = repeats.read(source, &context, |row| {
             sites.extend(row.additions.and_then(|it| it.own_site));
             ControlFlow::Continue(())
@@ -207,18 +182,12 @@ fn only_the_column_own_site_names_sites_and_only_for_a_cluster_that_has_room() {
         let findings = findings.unwrap();
         (sites, findings.bad_count, findings.notes().concat())
     };
-    let dated = jiff::civil::Date::ZERO;
-    let (read, bad, _) = sites("Own site", Room::TwoPermits { dated });
+    let (read, bad, _) = sites("Own site");
     assert_eq!((read, bad), (vec!["0102".to_owned(), String::new()], 1));
-    let (read, bad, notes) = sites("site", Room::TwoPermits { dated });
+    let (read, bad, notes) = sites("site");
     assert_eq!(
         (read.len(), bad, &*notes),
         (0, 0, "the column `site` is not read")
-    );
-    let (read, _, notes) = sites("own_site", Room::OnePermit);
-    assert!(
-        read.is_empty() && notes.contains("cluster version 8"),
-        "{notes}"
     );
 }
 
@@ -274,7 +243,7 @@ fn a_file_that_is_cut_off_anywhere_changes_no_row_without_a_word() {
 fn a_column_is_required_if_the_program_depends_on_it() {
     let refusal = |counts_members, text: &str| {
         let program = sample::program(&["9{6}"], counts_members);
-        let read = read_as(&program, sample::SCHEME, text.as_bytes());
+        let read = read_as(&sample::context(&program), text.as_bytes());
         read.err().map(|error| error.to_string())
     };
     assert_eq!(refusal(false, "id,class\n123456,small\n"), None);
@@ -293,7 +262,12 @@ fn a_column_is_required_if_the_program_depends_on_it() {
 #[test]
 fn a_built_in_scheme_is_read_as_in_a_paper_list() {
     let text = b"id,class\n102031970011,small\n8.00122E+12,small\n\"8,00122E+12\",small\n";
-    let (rows, findings) = read_as(&sample::program(&["9"], false), "KR-RRN", text).unwrap();
+    let program = sample::program(&["9"], false);
+    let context = RegisterContext {
+        scheme: "KR-RRN",
+        ..sample::context(&program)
+    };
+    let (rows, findings) = read_as(&context, text).unwrap();
     assert_eq!(rows, ["2 0102031970011 small 1"]);
     for bad in &findings.bad_lines[..2] {
         assert!(bad.message.contains("lost digits"));
@@ -302,11 +276,8 @@ fn a_built_in_scheme_is_read_as_in_a_paper_list() {
 
 #[test]
 fn reading_ends_when_the_caller_has_had_enough() {
-    let context = RegisterContext {
-        program: &sample::program(&["9{6}"], true),
-        scheme: sample::SCHEME,
-        now_ms: 0,
-    };
+    let program = sample::program(&["9{6}"], true);
+    let context = sample::context(&program);
     let text = format!("{HEADER}{}bad\n", "123456,small,1,,\n".repeat(5));
     let mut taken = 0;
     let findings = read(text.as_bytes(), &context, |_| {

@@ -9,7 +9,7 @@ use quorate_places::region::region_of;
 use quorate_proto::admin::{ImportSitesResponse, Site};
 
 use super::{ADDRESS, NAME, PLACE, REGION, SitesFile, TYPE};
-use crate::table::{Damage, Row};
+use crate::table::{Damage, Row, first_and_more};
 
 /// Codes that an error names.
 const SIMILAR_LISTED_MAX: usize = 5;
@@ -207,9 +207,10 @@ impl SitesFile {
                 codes.join(" or ")
             )
         };
-        let mut listed: Vec<_> = similar.iter().take(SIMILAR_LISTED_MAX).map(one).collect();
-        let more = similar.len() - listed.len();
-        listed.extend((more > 0).then(|| format!("and {more} more")));
+        let listed = first_and_more(
+            similar.iter().take(SIMILAR_LISTED_MAX).map(one),
+            similar.len(),
+        );
         format!(
             "a new code would add a site a second time, as if a spreadsheet had removed its leading zeros, rounded it or made a date of it: {}",
             listed.join("; ")
@@ -266,9 +267,15 @@ impl Origin {
         }
         let place = (stored.latitude, stored.longitude);
         let is_origin = site.latitude.is_none() && place == (Some(0.0), Some(0.0));
-        if self
-            .has_place
-            .is_none_or(|has_place| has_place && is_origin)
+        // A spreadsheet keeps 15 of the 17 digits that a geocoder may have given.
+        let shown = |(north, east): (Option<f64>, Option<f64>)| {
+            [north, east].map(|degrees| Some(format!("{:.14e}", degrees?)))
+        };
+        let is_same = shown((site.latitude, site.longitude)) == shown(place);
+        if is_same
+            || self
+                .has_place
+                .is_none_or(|has_place| has_place && is_origin)
         {
             (site.latitude, site.longitude) = place;
         }
@@ -376,6 +383,20 @@ mod tests {
             assert_eq!(read_as(SimilarCodes::Same), code);
             assert!(row.starts_with(&read_as(SimilarCodes::New)));
         }
+    }
+
+    #[test]
+    fn coordinates_that_a_spreadsheet_has_rounded_change_no_site() {
+        let at = |north| {
+            let text = format!("code,name,addr,type,latitude,longitude\n1,a,x,01,{north},126.5\n");
+            read(text.as_bytes()).unwrap()
+        };
+        let stored = at("37.566535123456786").sites;
+        let replaced = |north| at(north).compare(&stored, None).unwrap().replaced;
+        assert_eq!(
+            ["37.5665351234568", "37.566535123457"].map(replaced),
+            [0, 1]
+        );
     }
 
     #[test]

@@ -6,8 +6,8 @@
 mod columns;
 mod date_cells;
 mod days;
+mod evidence;
 mod numbers;
-mod question;
 mod survey;
 mod suspects;
 #[cfg(test)]
@@ -19,11 +19,7 @@ use std::{collections::BTreeMap, fmt};
 use serde::Serialize;
 
 pub(super) use self::{survey::Survey, translator::Translator};
-use super::{
-    Calendar, DateOrder, DecimalMark, SavedHeader, Separator, Setting, TableOptions, TextEncoding,
-    glossary::{Entry, Kind},
-    header::Header,
-};
+use super::{Calendar, DateOrder, DecimalMark, SavedHeader, Separator, TableOptions, TextEncoding};
 
 /// How a table was read. `None`: the table has nothing to which that part applies.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
@@ -49,34 +45,6 @@ pub struct Dialect {
     /// What became of each column.
     #[serde(skip)]
     pub header: Option<SavedHeader>,
-}
-
-/// A column whose cells a reader uses.
-pub(super) struct UsedColumn {
-    /// Its index in the layout.
-    column: usize,
-    /// The index of its cells.
-    place: usize,
-    name: &'static str,
-    kind: Kind,
-    /// The one that its header names.
-    unit: Option<String>,
-}
-
-pub(super) fn used_columns(header: &Header, setting: &Setting) -> Vec<UsedColumn> {
-    let columns =
-        (0..header.columns.len()).filter(|it| setting.only_column.is_none_or(|only| only == *it));
-    let used = columns.filter_map(|column| {
-        let name = header.columns[column].name();
-        Some(UsedColumn {
-            column,
-            place: header.places[column]?,
-            name,
-            kind: Entry::of(name).kind,
-            unit: header.units[column].clone(),
-        })
-    });
-    used.collect()
 }
 
 impl Dialect {

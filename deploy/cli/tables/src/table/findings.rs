@@ -4,7 +4,7 @@ use std::fmt;
 
 use quorate_proto::text;
 
-use super::{Damage, Dialect, Fault, Sheets, Suspicions};
+use super::{Damage, Dialect, Fault, Sheets, Suspicions, folded};
 use crate::limits::{BAD_ROWS_LISTED_MAX, NOTES_LISTED_MAX};
 
 /// Characters of a name that a message repeats.
@@ -138,4 +138,20 @@ pub(super) fn quoted(name: &str) -> String {
         Ok(name) => format!("`{name:.QUOTED_CHARS_MAX$}`"),
         Err(_) => "(a name that cannot be shown)".to_owned(),
     }
+}
+
+/// A header as it is typed in an option. One that was shortened, or that a shell would change, is left to the user.
+pub(super) fn typed(title: &str) -> String {
+    let shown = quoted(title);
+    let typed = shown.trim_matches('`');
+    let is_whole = folded(typed) == folded(title) && !title.contains(['"', '$', '`', '\\', '!']);
+    if is_whole { typed } else { "HEADER" }.to_owned()
+}
+
+/// The `first` of `count` items of a message, and how many follow.
+pub(crate) fn first_and_more(first: impl Iterator<Item = String>, count: usize) -> Vec<String> {
+    let mut listed: Vec<_> = first.collect();
+    let more = count - listed.len();
+    listed.extend((more > 0).then(|| format!("and {more} more")));
+    listed
 }

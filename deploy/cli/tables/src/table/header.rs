@@ -3,9 +3,10 @@
 use super::{
     Cells, Findings, TableError,
     findings::quoted,
+    glossary::{Entry, Kind},
     names::{self, Likeness, Names, folded},
-    setting::digits,
-    text::NOT_TEXT,
+    row::NOT_TEXT,
+    setting::{Setting, digits},
 };
 
 /// The header of the IDs may have a year. With more digits it is an ID, even if that is mistyped.
@@ -18,18 +19,6 @@ pub(crate) struct Column {
     /// Other usual names. They count only if no cell has one of `names`.
     pub(crate) aliases: &'static [&'static str],
     pub(crate) is_required: bool,
-    pub(crate) holds: Holds,
-}
-
-/// What the cells of a column are, as far as a workbook's formats and merged cells depend on it.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Holds {
-    /// A format may add to it.
-    Text,
-    /// A format only decorates it.
-    Number,
-    /// A number that may be the sum of the rows over which it is merged.
-    Quantity,
 }
 
 /// The row that names the columns.
@@ -37,14 +26,23 @@ pub(super) struct Header {
     pub(super) line: u64,
     pub(super) columns: &'static [Column],
     pub(super) cells: Vec<String>,
-    /// For each of `columns`, the index of its cell.
-    pub(super) places: Vec<Option<usize>>,
-    /// For each of `columns`, how its cell names it.
-    likeness: Vec<Option<Likeness>>,
-    /// For each of `columns`, the unit that its cell names.
-    pub(super) units: Vec<Option<String>>,
-    /// The index of each cell that is used, with the [`folded`] texts that name its column.
-    titles: Vec<(usize, Vec<String>)>,
+    /// In the order of `columns`.
+    pub(super) used: Vec<UsedColumn>,
+}
+
+/// A column of the layout that the header names.
+pub(super) struct UsedColumn {
+    /// Its index in the layout.
+    pub(super) index: usize,
+    /// The index of its cells.
+    pub(super) place: usize,
+    pub(super) name: &'static str,
+    pub(super) kind: Kind,
+    /// The unit that its header names.
+    pub(super) unit: Option<String>,
+    likeness: Likeness,
+    /// The [`folded`] texts that name it.
+    titles: Vec<String>,
 }
 
 /// Looks at rows until one is the header, and remembers why the others are not.
@@ -54,6 +52,8 @@ pub(super) struct Search<'a> {
     closest: Option<(u64, Vec<usize>)>,
     /// The first row that could not be read.
     unreadable: Option<(u64, &'static str)>,
+    /// Whether a row has letters that a wrong guess of the encoding may have made.
+    has_foreign_letters: bool,
 }
 
 impl Column {
@@ -65,7 +65,6 @@ impl Column {
             names,
             aliases,
             is_required: true,
-            holds: Holds::Text,
         }
     }
 
@@ -73,12 +72,7 @@ impl Column {
         names: &'static [&'static str],
         aliases: &'static [&'static str],
     ) -> Self {
-        Self {
-            names,
-            aliases,
-            is_required: false,
-            holds: Holds::Text,
-        }
+        Self::required(names, aliases).required_if(false)
     }
 
     pub(crate) const fn required_if(self, is_required: bool) -> Self {
@@ -86,10 +80,6 @@ impl Column {
             is_required,
             ..self
         }
-    }
-
-    pub(crate) const fn holding(self, holds: Holds) -> Self {
-        Self { holds, ..self }
     }
 
     pub(crate) const fn name(&self) -> &'static str {
@@ -103,6 +93,7 @@ impl<'a> Search<'a> {
             names,
             closest: None,
             unreadable: None,
+            has_foreign_letters: false,
         }
     }
 
@@ -116,12 +107,16 @@ impl<'a> Search<'a> {
             self.unreadable.get_or_insert((line, fault));
         });
         let cells = cells.ok()?;
+        // UTF-16 without a byte order mark is read with zeros between its letters.
         if cells
             .iter()
-            .any(|it| it.contains(char::REPLACEMENT_CHARACTER))
+            .any(|cell| cell.contains([char::REPLACEMENT_CHARACTER, '\0']))
         {
             self.unreadable.get_or_insert((line, NOT_TEXT));
         }
+        self.has_foreign_letters |= cells
+            .iter()
+            .any(|cell| !cell.is_ascii() || cell.contains('\0'));
         let titles: Vec<_> = cells.iter().map(|cell| folded(cell)).collect();
         let columns = 0..self.names.columns.len();
         let mut found: Vec<_> = columns.map(|it| self.places(it, &titles)).collect();
@@ -148,28 +143,19 @@ impl<'a> Search<'a> {
 
     /// The indices of the cells that name a column best, at least one.
     fn places(&self, column: usize, titles: &[String]) -> Option<(Likeness, Vec<usize>)> {
-        if let Some(saved) = self
+        let saved = self
             .names
             .saved_title(column)
-            .filter(|it| titles.contains(it))
-        {
-            let likeness = self
-                .names
-                .likeness(column, &saved)
-                .unwrap_or(Likeness::Given);
-            return Some((
-                likeness,
-                (0..titles.len())
-                    .filter(|it| titles[*it] == saved)
-                    .collect(),
-            ));
-        }
-        let likeness: Vec<_> = titles
-            .iter()
-            .map(|it| self.names.likeness(column, it))
-            .collect();
+            .filter(|saved| titles.contains(saved));
+        let likeness = |title: &String| match (&saved, self.names.likeness(column, title)) {
+            (Some(saved), likeness) => {
+                (saved == title).then(|| likeness.unwrap_or(Likeness::Given))
+            }
+            (None, likeness) => likeness,
+        };
+        let likeness: Vec<_> = titles.iter().map(likeness).collect();
         let best = *likeness.iter().flatten().min()?;
-        let places = (0..titles.len()).filter(|it| likeness[*it] == Some(best));
+        let places = (0..titles.len()).filter(|place| likeness[*place] == Some(best));
         Some((best, places.collect()))
     }
 
@@ -187,56 +173,57 @@ impl<'a> Search<'a> {
         found: &[Option<(Likeness, Vec<usize>)>],
     ) -> Result<Header, TableError> {
         let columns = self.names.columns;
-        let mut places = Vec::new();
-        for (column, found) in columns.iter().zip(found) {
-            let cells = found.as_ref().map_or(&[][..], |(_, places)| places);
-            if let [first, second, ..] = *cells {
-                let can_choose = self.names.options.is_some() && titles[first] != titles[second];
-                return Err(TableError::NamedTwice {
-                    line,
-                    name: column.name(),
-                    first: letter(first),
-                    second: letter(second),
-                    advice: if can_choose {
-                        "choose one with --column"
-                    } else {
-                        "put blocks below each other"
-                    },
-                });
+        let mut used = Vec::new();
+        for (index, found) in found.iter().enumerate() {
+            let Some((likeness, places)) = found else {
+                continue;
+            };
+            let (name, place) = (columns[index].name(), places[0]);
+            if let Some(&second) = places.get(1) {
+                let can_choose = self.names.options.is_some() && titles[place] != titles[second];
+                let advice = if can_choose {
+                    "choose one with --column"
+                } else {
+                    "put blocks below each other"
+                };
+                let (first, second) = (letter(place), letter(second));
+                return Err(TableError::Unclear(format!(
+                    "line {line} names `{name}` twice, in the columns {first} and {second}: {advice}, or rename one"
+                )));
             }
-            places.push(cells.first().copied());
-        }
-        // `--column` can name the cells of a first holder, who would then be left out, and be remembered as the header.
-        let id = columns.iter().position(|column| column.name() == "id");
-        if let Some(title) = id.and_then(|column| Some(&cells[places[column]?]))
-            && (digits(title) > HEADER_DIGITS_MAX || self.names.setting.shows_id(title))
-        {
-            return Err(TableError::NoHeader(format!(
-                "line {line} has an ID, so it is no header: add a line that names the columns"
-            )));
-        }
-        let unit = |place: &Option<usize>| {
-            let remark = names::remark(&titles[(*place)?])?;
+            // `--column` can name the cells of a first holder, who would then be left out, and be remembered as the header.
+            let title = &cells[place];
+            if name == "id"
+                && (digits(title) > HEADER_DIGITS_MAX || self.names.setting.shows_id(title))
+            {
+                return Err(TableError::NoHeader(format!(
+                    "line {line} has an ID, so it is no header: add a line that names the columns"
+                )));
+            }
             // A header that the user has mapped may name a unit that no product has.
-            self.names
-                .unit(remark)
-                .or_else(|| names::usual_unit(remark))
-        };
-        let used = places.iter().enumerate().filter_map(|(column, place)| {
-            let headers = self.names.headers(column).chain([&*titles[(*place)?]]);
-            Some(((*place)?, headers.map(str::to_owned).collect()))
-        });
+            let unit = |remark| {
+                self.names
+                    .unit(remark)
+                    .or_else(|| names::usual_unit(remark))
+            };
+            let known = self.names.headers(index).chain([&*titles[place]]);
+            used.push(UsedColumn {
+                index,
+                place,
+                name,
+                kind: Entry::of(name).kind,
+                unit: names::remark(&titles[place])
+                    .and_then(unit)
+                    .map(str::to_owned),
+                likeness: *likeness,
+                titles: known.map(str::to_owned).collect(),
+            });
+        }
         Ok(Header {
             line,
             columns,
             cells: cells.to_vec(),
-            likeness: found.iter().map(|it| Some(it.as_ref()?.0)).collect(),
-            units: places
-                .iter()
-                .map(|it| unit(it).map(str::to_owned))
-                .collect(),
-            titles: used.collect(),
-            places,
+            used,
         })
     }
 
@@ -264,7 +251,7 @@ impl<'a> Search<'a> {
             }) {
                 text += "; if the list has no types, add --default-type";
             }
-            if self.unreadable.is_some_and(|(_, fault)| fault == NOT_TEXT) {
+            if self.has_foreign_letters {
                 text += "; if letters are damaged, add --encoding";
             }
             if self.closest.is_none() {
@@ -285,7 +272,7 @@ impl Header {
     }
 
     pub(super) fn is_used(&self, index: usize) -> bool {
-        self.places.contains(&Some(index))
+        self.kind(index).is_some()
     }
 
     /// The indices of the columns that have a header and are not read.
@@ -294,35 +281,44 @@ impl Header {
     }
 
     /// What the cells at this index are. `None`: they are not used.
-    pub(super) fn holds(&self, index: usize) -> Option<Holds> {
-        let column = self.places.iter().position(|it| *it == Some(index))?;
-        Some(self.columns[column].holds)
+    pub(super) fn kind(&self, place: usize) -> Option<Kind> {
+        Some(self.used.iter().find(|column| column.place == place)?.kind)
+    }
+
+    /// The index of the cells of the layout's column with this index. `None`: the table lacks it.
+    pub(super) fn place(&self, index: usize) -> Option<usize> {
+        Some(self.used.iter().find(|column| column.index == index)?.place)
+    }
+
+    /// The columns whose cells the reader uses.
+    pub(super) fn read_by(&self, setting: &Setting) -> impl Iterator<Item = &UsedColumn> {
+        self.used
+            .iter()
+            .filter(|column| setting.reads(column.index))
+    }
+
+    /// Whether a row has content beyond the last column, as if a separator had shifted its cells.
+    pub(super) fn is_exceeded_by(&self, cells: &[String]) -> bool {
+        cells.iter().skip(self.width()).any(|cell| !cell.is_empty())
     }
 
     /// Whether a row names the same columns in the same places, as in files that were joined and in headers of two languages.
     pub(super) fn is_repeated_by(&self, cells: &[String]) -> bool {
-        let is_same = |(place, titles): &(usize, Vec<String>)| {
-            cells
-                .get(*place)
-                .is_some_and(|cell| titles.contains(&folded(cell)))
-        };
-        self.titles.iter().all(is_same)
+        self.used.iter().all(|column| {
+            let cell = cells.get(column.place);
+            cell.is_some_and(|cell| column.titles.contains(&folded(cell)))
+        })
     }
 
     /// The columns that an option or a translation names, each with its header.
     pub(super) fn renamed(&self) -> impl Iterator<Item = (String, String)> {
-        (0..self.columns.len()).filter_map(|column| {
-            let is_renamed = matches!(
-                self.likeness[column]?,
-                Likeness::Given | Likeness::Translation
-            );
-            let title = quoted(&self.cells[self.places[column]?]);
-            is_renamed.then(|| {
-                (
-                    self.columns[column].name().to_owned(),
-                    title.trim_matches('`').to_owned(),
-                )
-            })
+        let renamed = self
+            .used
+            .iter()
+            .filter(|column| matches!(column.likeness, Likeness::Given | Likeness::Translation));
+        renamed.map(|column| {
+            let title = quoted(&self.cells[column.place]);
+            (column.name.to_owned(), title.trim_matches('`').to_owned())
         })
     }
 
@@ -337,13 +333,9 @@ impl Header {
             [one] => findings.note(|| format!("the column {one} is not read")),
             all => findings.note(|| format!("the columns {} are not read", all.join(", "))),
         }
-        for ((column, place), likeness) in self.columns.iter().zip(&self.places).zip(&self.likeness)
-        {
-            let Some(title) = place.map(|place| &self.cells[place]) else {
-                continue;
-            };
-            if matches!(likeness, Some(Likeness::WithRemark | Likeness::WithUnit)) {
-                let (title, name) = (quoted(title), column.name());
+        for column in &self.used {
+            if column.likeness == Likeness::WithRemark {
+                let (title, name) = (quoted(&self.cells[column.place]), column.name);
                 findings.note(|| format!("the column {title} is read as `{name}`"));
             }
         }

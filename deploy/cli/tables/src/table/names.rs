@@ -30,10 +30,8 @@ pub(super) enum Likeness {
     Given,
     Name,
     Alias,
-    /// Such as `수량(매)`.
+    /// Such as `수량(매)` or `quantity (L)`.
     WithRemark,
-    /// Such as `quantity (L)`.
-    WithUnit,
     /// With or without a remark.
     Translation,
 }
@@ -125,14 +123,6 @@ impl<'a> Names<'a> {
         self.known[column].iter().map(|(name, _)| &**name)
     }
 
-    /// Whether a cell is a header, or the name of a class, a product or a ground.
-    pub(super) fn is_known_word(&self, cell: &str) -> bool {
-        let word = folded(cell);
-        (0..self.columns.len()).any(|column| self.likeness(column, &word).is_some())
-            || self.is_taken(&word)
-            || self.setting.choices.iter().any(|it| it.name == word)
-    }
-
     /// `title` is [`folded`].
     pub(super) fn likeness(&self, column: usize, title: &str) -> Option<Likeness> {
         let exact = |title: &str| {
@@ -150,11 +140,10 @@ impl<'a> Names<'a> {
             let (likeness, remark) = (exact(title)?, remark.trim_end_matches([')', ']']));
             let kind = Entry::of(self.columns[column].name()).kind;
             let is_format = kind.is_day() && date_order(remark).is_some();
-            if is_harmless(remark) || is_format || exact(remark).is_some() {
-                return Some(likeness.max(Likeness::WithRemark));
-            }
-            let are_units = remark.split(['/', ',']).all(|it| self.unit(it).is_some());
-            (kind == Kind::Amount && are_units).then(|| likeness.max(Likeness::WithUnit))
+            let mut words = remark.split(['/', ',']);
+            let is_unit = kind == Kind::Amount && words.all(|word| self.unit(word).is_some());
+            let is_known = is_harmless(remark) || is_format || is_unit || exact(remark).is_some();
+            is_known.then(|| likeness.max(Likeness::WithRemark))
         })
     }
 

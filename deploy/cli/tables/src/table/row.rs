@@ -18,6 +18,10 @@ pub(super) const UNCOMPUTED: &str = "#UNCOMPUTED";
 /// Stands for a number whose last digits the workbook may not have.
 pub(super) const ROUNDED: &str = "#ROUNDED";
 
+pub(super) const TOO_LONG: &str = "the line is too long";
+pub(super) const NOT_TEXT: &str =
+    "it holds letters that cannot be read: save the file as `CSV UTF-8`";
+
 /// How a row of sums begins.
 const TOTALS: [&str; 16] = [
     "합계",
@@ -53,7 +57,7 @@ pub(crate) struct Row<'a> {
 pub(crate) struct Fault {
     /// Empty: the row as a whole.
     pub(super) column: &'static str,
-    pub(super) message: Cow<'static, str>,
+    pub(crate) message: Cow<'static, str>,
 }
 
 impl Fault {
@@ -71,7 +75,7 @@ impl<'a> Row<'a> {
         header: &'a Header,
         findings: &'a mut Findings,
     ) -> Result<Self, Fault> {
-        if cells.iter().skip(header.width()).any(|it| !it.is_empty()) {
+        if header.is_exceeded_by(cells) {
             let message = "it has more cells than the header: name every column, and put quotation marks around a cell with a separator";
             return Err(Fault::new("", message));
         }
@@ -96,7 +100,7 @@ impl<'a> Row<'a> {
 
     /// `None`: the table has no such column, or the row ends before it.
     pub(crate) fn get(&self, column: usize) -> Option<&'a str> {
-        let place = self.header.places[column]?;
+        let place = self.header.place(column)?;
         let translated = self.translated.iter().find(|(it, _)| *it == column);
         let cell = translated.map(|(_, text)| text).or(self.cells.get(place));
         cell.map(String::as_str)
@@ -104,7 +108,7 @@ impl<'a> Row<'a> {
 
     /// Whether the table has the column.
     pub(crate) fn has(&self, column: usize) -> bool {
-        self.header.places[column].is_some()
+        self.header.place(column).is_some()
     }
 
     /// Whether the row has fewer cells than the header.
@@ -119,7 +123,7 @@ impl<'a> Row<'a> {
 
     /// The name that the header gives the column. `None`: it has no such column.
     pub(crate) fn title(&self, column: usize) -> Option<&'a str> {
-        let place = self.header.places[column]?;
+        let place = self.header.place(column)?;
         Some(&self.header.cells[place])
     }
 

@@ -2,10 +2,6 @@
 
 use std::sync::Arc;
 
-use encoding_rs::{
-    BIG5, EUC_KR, Encoding, GBK, SHIFT_JIS, WINDOWS_874, WINDOWS_1250, WINDOWS_1251, WINDOWS_1252,
-    WINDOWS_1253, WINDOWS_1254, WINDOWS_1255, WINDOWS_1256, WINDOWS_1258,
-};
 use jiff::{Timestamp, civil::Date, tz::TimeZone};
 
 use super::{
@@ -65,7 +61,8 @@ struct Customs {
     languages: &'static str,
     /// Separated by spaces: the last parts of the names of time zones.
     cities: &'static str,
-    code_page: &'static Encoding,
+    /// The top-level domain of a country with the same code page. It is a hint for the detector of encodings.
+    country: &'static str,
     order: DateOrder,
     mark: DecimalMark,
     calendar: Option<Calendar>,
@@ -151,9 +148,13 @@ impl Setting {
         of_customs.or(of_program)
     }
 
-    /// The code pages that are usual here, the most usual first.
-    pub(super) fn code_pages(&self) -> Vec<&'static Encoding> {
-        self.customs.iter().map(|it| it.code_page).collect()
+    pub(super) fn country(&self) -> Option<&'static str> {
+        self.customs.first().map(|customs| customs.country)
+    }
+
+    /// Whether the reader uses the cells of this column.
+    pub(super) fn reads(&self, column: usize) -> bool {
+        self.only_column.is_none_or(|only| only == column)
     }
 
     /// The calendars that are used here beside the Gregorian one.
@@ -177,14 +178,14 @@ pub(super) fn digits(cell: &str) -> usize {
 const fn customs(
     languages: &'static str,
     cities: &'static str,
-    code_page: &'static Encoding,
+    country: &'static str,
     order: DateOrder,
     mark: DecimalMark,
 ) -> Customs {
     Customs {
         languages,
         cities,
-        code_page,
+        country,
         order,
         mark,
         calendar: None,
@@ -203,27 +204,27 @@ impl Customs {
 /// A language has the customs of the first entry that names it. A place that is missing only causes more questions.
 #[rustfmt::skip]
 static CUSTOMS: &[Customs] = &[
-    customs("en", "London Dublin Sydney Melbourne Auckland Singapore Nairobi Lagos Accra", WINDOWS_1252, Dmy, Point),
-    customs("en", "New_York Chicago Denver Phoenix Los_Angeles Anchorage Honolulu Detroit Manila", WINDOWS_1252, Mdy, Point),
-    customs("es", "Madrid Bogota Buenos_Aires Santiago Caracas Guayaquil La_Paz Asuncion Montevideo Havana", WINDOWS_1252, Dmy, Comma),
-    customs("es", "Lima Mexico_City Guatemala El_Salvador Tegucigalpa Managua Santo_Domingo", WINDOWS_1252, Dmy, Point),
-    customs("de", "Berlin Vienna", WINDOWS_1252, Dmy, Comma),
-    customs("fr", "Paris Brussels Dakar Abidjan Kinshasa", WINDOWS_1252, Dmy, Comma),
-    customs("pt it nl id", "Lisbon Sao_Paulo Rome Amsterdam Jakarta", WINDOWS_1252, Dmy, Comma),
-    customs("ms", "Kuala_Lumpur Kuching", WINDOWS_1252, Dmy, Point),
-    customs("hi ta bn", "Kolkata Calcutta Dhaka", WINDOWS_1252, Dmy, Point),
-    customs("si", "Colombo", WINDOWS_1252, Dmy, Point),
-    customs("pl cs sk ro hr sl", "Warsaw Prague Bratislava Bucharest Zagreb Ljubljana", WINDOWS_1250, Dmy, Comma),
-    customs("ru uk bg be", "Moscow Kyiv Kiev Minsk Sofia Almaty", WINDOWS_1251, Dmy, Comma),
-    customs("el", "Athens", WINDOWS_1253, Dmy, Comma),
-    customs("tr", "Istanbul", WINDOWS_1254, Dmy, Comma),
-    customs("he", "Jerusalem", WINDOWS_1255, Dmy, Point),
-    customs("ar", "Riyadh Cairo Baghdad Amman Damascus Dubai Kuwait Qatar Khartoum Aden", WINDOWS_1256, Dmy, Point).with(Calendar::Hijri),
-    customs("fa ps", "Tehran Kabul", WINDOWS_1256, Ymd, Point).with(Calendar::Persian),
-    customs("vi", "Ho_Chi_Minh", WINDOWS_1258, Dmy, Comma),
-    customs("th", "Bangkok", WINDOWS_874, Dmy, Point).with(Calendar::Buddhist),
-    customs("ko", "Seoul", EUC_KR, Ymd, Point),
-    customs("ja", "Tokyo", SHIFT_JIS, Ymd, Point),
-    customs("zh", "Taipei", BIG5, Ymd, Point).with(Calendar::Minguo),
-    customs("zh", "Shanghai", GBK, Ymd, Point),
+    customs("en", "London Dublin Sydney Melbourne Auckland Singapore Nairobi Lagos Accra", "fr", Dmy, Point),
+    customs("en", "New_York Chicago Denver Phoenix Los_Angeles Anchorage Honolulu Detroit Manila", "fr", Mdy, Point),
+    customs("es", "Madrid Bogota Buenos_Aires Santiago Caracas Guayaquil La_Paz Asuncion Montevideo Havana", "fr", Dmy, Comma),
+    customs("es", "Lima Mexico_City Guatemala El_Salvador Tegucigalpa Managua Santo_Domingo", "fr", Dmy, Point),
+    customs("de", "Berlin Vienna", "fr", Dmy, Comma),
+    customs("fr", "Paris Brussels Dakar Abidjan Kinshasa", "fr", Dmy, Comma),
+    customs("pt it nl id", "Lisbon Sao_Paulo Rome Amsterdam Jakarta", "fr", Dmy, Comma),
+    customs("ms", "Kuala_Lumpur Kuching", "fr", Dmy, Point),
+    customs("hi ta bn", "Kolkata Calcutta Dhaka", "fr", Dmy, Point),
+    customs("si", "Colombo", "fr", Dmy, Point),
+    customs("pl cs sk ro hr sl", "Warsaw Prague Bratislava Bucharest Zagreb Ljubljana", "cz", Dmy, Comma),
+    customs("ru uk bg be", "Moscow Kyiv Kiev Minsk Sofia Almaty", "ru", Dmy, Comma),
+    customs("el", "Athens", "gr", Dmy, Comma),
+    customs("tr", "Istanbul", "tr", Dmy, Comma),
+    customs("he", "Jerusalem", "il", Dmy, Point),
+    customs("ar", "Riyadh Cairo Baghdad Amman Damascus Dubai Kuwait Qatar Khartoum Aden", "sa", Dmy, Point).with(Calendar::Hijri),
+    customs("fa ps", "Tehran Kabul", "sa", Ymd, Point).with(Calendar::Persian),
+    customs("vi", "Ho_Chi_Minh", "vn", Dmy, Comma),
+    customs("th", "Bangkok", "th", Dmy, Point).with(Calendar::Buddhist),
+    customs("ko", "Seoul", "kr", Ymd, Point),
+    customs("ja", "Tokyo", "jp", Ymd, Point),
+    customs("zh", "Taipei", "tw", Ymd, Point).with(Calendar::Minguo),
+    customs("zh", "Shanghai", "cn", Ymd, Point),
 ];

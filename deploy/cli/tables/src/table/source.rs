@@ -11,7 +11,8 @@ use jiff::tz::TimeZone;
 use zeroize::Zeroizing;
 
 use super::{
-    Choice, Grid, Setting, TableError, TableOptions, names::Names, row::cell, text::Text, workbook,
+    Choice, Grid, Setting, TableError, TableOptions, names::Names, row::cell, text::Text,
+    workbook::Book,
 };
 use crate::limits::PIPE_BYTES_MAX;
 
@@ -61,11 +62,10 @@ impl<'a> Source<'a> {
     /// # Errors
     /// It cannot be opened.
     pub fn file(path: &Path) -> Result<Self, TableError> {
+        let content = Content::File(Arc::new(File::open(path)?));
         Ok(Self {
-            content: Content::File(Arc::new(File::open(path)?)),
-            options: None,
-            setting: Setting::default(),
-            sheets: Choice::Only,
+            content,
+            ..Self::from(&[][..])
         })
     }
 
@@ -130,11 +130,13 @@ impl<'a> Source<'a> {
         names: &Names<'_>,
     ) -> Result<Box<dyn Grid + 'a>, TableError> {
         let mut input = self.content.open(bytes_max)?;
-        match &first_bytes(&mut input, ZIP.len() as u64)?[..] {
-            ZIP => workbook::open(input),
-            COMPOUND_FILE => workbook::open_xls(input),
-            _ => Ok(Box::new(Text::open(input, names)?)),
-        }
+        let begin = first_bytes(&mut input, ZIP.len() as u64)?;
+        input.rewind()?;
+        Ok(match &begin[..] {
+            ZIP => Box::new(Book::of_archive(input)?),
+            COMPOUND_FILE => Box::new(Book::of_compound_file(input)?),
+            _ => Box::new(Text::open(input, names)?),
+        })
     }
 }
 

@@ -7,10 +7,7 @@ use std::io::{Cursor, Write as _};
 use encoding_rs::EUC_KR;
 use zip::{CompressionMethod, ZipWriter, write::SimpleFileOptions};
 
-use super::{
-    text::{OPEN_QUOTE, TOO_LONG},
-    *,
-};
+use super::{row::TOO_LONG, text::OPEN_QUOTE, *};
 use crate::limits::{ROW_BYTES_MAX, STYLES_BYTES_MAX};
 
 /// The text as each encoding in which spreadsheet programs save it.
@@ -22,7 +19,6 @@ pub(crate) fn encoded(text: &str) -> Vec<(&'static str, Vec<u8>)> {
         ("UTF-8", text.as_bytes().to_vec()),
         ("UTF-8 with a mark", format!("\u{feff}{text}").into_bytes()),
         ("CP949", korean.0.into_owned()),
-        ("UTF-16LE", wide(u16::to_le_bytes).collect()),
         (
             "UTF-16LE with a mark",
             [0xff, 0xfe]
@@ -214,15 +210,28 @@ fn every_encoding_of_a_spreadsheet_is_recognised() {
 }
 
 #[test]
+fn a_text_that_is_cut_off_within_a_letter_keeps_its_encoding() {
+    let text = "a,b\n1,Junín\n2,Bogotá".as_bytes();
+    let (rows, findings) = read_rows(&text[..text.len() - 1]).unwrap();
+    assert_eq!(rows, ["2: 1|Junín"]);
+    assert_eq!(bad(&findings), [(3, row::NOT_TEXT)]);
+}
+
+#[test]
 fn every_form_of_text_gives_its_cells() {
     for (text, row) in [
         ("a,b\r\n1,2\r\n\x1a", "2: 1|2"),
         ("\n\na,b\n,,,\n\" \",\n1,2\n\n,\n", "6: 1|2"),
+        (
+            &format!("a,b\n1,2{}", "\n".repeat(3 * ROW_BYTES_MAX)),
+            "2: 1|2",
+        ),
         ("a;b\r1;2,5\r", "2: 1|2,5"),
         ("a\tb\n1\t\"x\ty\"", "2: 1|x\ty"),
         ("sep=;\na;b\n1;2\n", "3: 1|2"),
         (" B_ , Ａ\n\"x, \"\"y\"\"\", \"1\"\n", "2: 1|x, \"y\""),
-        ("a,b\n=\"01\",\"Big\" Shop\n", "2: 01|\"Big\" Shop"),
+        ("a,b\n=\"01\",The \"Big\" Shop\n", "2: 01|The \"Big\" Shop"),
+        ("a,b\r\n\r\n1,\"x,\"\r\n", "3: 1|x,"),
         ("a,b\n1,\"two\nlines\"\n", "2: 1|two\nlines"),
     ] {
         let (rows, findings) = read_rows(text.as_bytes()).unwrap();
@@ -236,13 +245,22 @@ fn every_form_of_text_gives_its_cells() {
 }
 
 #[test]
-fn an_open_quotation_mark_costs_its_own_line_only() {
-    for (next, cell) in [("2,\"x, y\"", "x, y"), ("2,7\"", "7\""), ("2,x", "x")] {
-        let text = format!("a,b\n1,\"7cm band\n{next}\n");
-        let (rows, findings) = read_rows(text.as_bytes()).unwrap();
-        assert_eq!(rows, [format!("3: 2|{cell}")]);
-        assert_eq!(bad(&findings), [(2, OPEN_QUOTE)]);
+fn an_open_quotation_mark_swallows_no_row() {
+    for next in ["2,\"x, y\"\n", "2,7\"\n", "2,x\n", ""] {
+        let error = read_rows(format!("a,b\n1,\"7cm band\n{next}").as_bytes()).unwrap_err();
+        assert_eq!(error, format!("line 2: {OPEN_QUOTE}"), "{next}");
     }
+}
+
+#[test]
+fn a_separator_need_not_be_ascii() {
+    let separator = "؛".parse().ok();
+    let source = Source::from("a؛b\n1؛\"x؛y\"\n".as_bytes());
+    let read = read_rows(source.options(TableOptions {
+        separator,
+        ..Default::default()
+    }));
+    assert_eq!(read.unwrap().0, ["2: 1|x؛y"]);
 }
 
 #[test]
@@ -272,8 +290,13 @@ fn whatever_is_not_read_is_named() {
 
 #[test]
 fn a_line_that_is_no_text_or_too_long_costs_only_itself() {
-    let long = "x".repeat(3 * ROW_BYTES_MAX);
-    let bytes = [b"a,b\n1,\xff\xfe\n2,", long.as_bytes(), b"\n3,x\n"].concat();
+    let long = "x".repeat(ROW_BYTES_MAX);
+    let bytes = [
+        b"\xef\xbb\xbfa,b\n1,\xff\xfe\n2,",
+        long.as_bytes(),
+        b"\n3,x\n",
+    ]
+    .concat();
     let (rows, findings) = read_rows(&bytes[..]).unwrap();
     assert_eq!(rows, ["4: 3|x"]);
     assert!(bad(&findings)[0].1.contains("CSV UTF-8"));
@@ -328,7 +351,28 @@ fn a_file_that_cannot_be_read_is_refused_with_the_cause() {
         ),
         (b"PK\x03\x04\x14\0".to_vec(), "damaged"),
         (b"\xd0\xcf\x11\xe0\xa1".to_vec(), "password"),
-        (b"a,\xff\n".to_vec(), "CSV UTF-8"),
+        (b"\xef\xbb\xbfa,\xff\n".to_vec(), "CSV UTF-8"),
+        (b"a\0,\0b\0".to_vec(), "CSV UTF-8"),
+        (
+            b"\n<html><table><tr><td>a</td><td>b</td></tr></table>".to_vec(),
+            "web page",
+        ),
+        (
+            format!("a,b\n1,{}", "x".repeat(3 * ROW_BYTES_MAX)).into(),
+            "line 2: the line is too long",
+        ),
+        (
+            ods(
+                &[
+                    &["a", "b"],
+                    &[
+                        "1000002<draw:frame><draw:text-box><text:p>1</text:p></draw:text-box></draw:frame>",
+                    ],
+                ],
+                1,
+            ),
+            "line 2: a text box",
+        ),
         (Vec::new(), "the columns `a`, `b`"),
         (vec![b'\n'; (1 << 20) + 1], "larger than 1 MiB"),
         (

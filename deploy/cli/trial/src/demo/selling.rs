@@ -9,9 +9,9 @@ use quorate_link::Env;
 use quorate_proto::{
     id_scheme::IdScheme, ids::ProductId, program::Program, register::RegisterRow, sale::Goods,
 };
+use quorate_setup::cluster_dir::shell_word;
 use quorate_workload::{Holder, Holders, people::example_person};
 
-use super::tour::{Step, quoted};
 use crate::local_cluster::{
     example::ProgramName,
     invented::sites,
@@ -31,6 +31,19 @@ pub(super) struct Selling {
     pub(super) at_the_till: Option<String>,
     /// A sale to another holder.
     pub(super) another: Option<String>,
+}
+
+/// Commands to paste, and what they show.
+pub(super) struct Step {
+    pub(super) about: String,
+    pub(super) commands: Vec<String>,
+}
+
+impl Step {
+    pub(super) fn new(about: &str, commands: Vec<String>) -> Self {
+        let about = about.to_owned();
+        Self { about, commands }
+    }
 }
 
 /// A holder who may buy one unit of a product now, or else one step of it.
@@ -88,11 +101,14 @@ pub(super) fn of(invented: &Invented, layout: &Layout, env: &Env) -> Selling {
     let at_the_till = if layout.shape.other_program.is_none() {
         format!("sell to {}", buyers.last().unwrap_or(first).holder.id)
     } else if invented.cards.is_empty() {
-        format!("sell to an ID of {}", quoted(&layout.path(HOLDERS_FILE)))
+        format!(
+            "sell to an ID of {}",
+            shell_word(&layout.path(HOLDERS_FILE))
+        )
     } else {
         format!(
             "scan a card of {}, or paste its text",
-            quoted(&layout.path(SHEET_FILE))
+            shell_word(&layout.path(SHEET_FILE))
         )
     };
     let another = buyers.get(1).map(|buyer| {

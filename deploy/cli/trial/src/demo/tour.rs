@@ -8,9 +8,10 @@ use quorate_common::{
     ui::output::{self, Painter, Style},
 };
 use quorate_link::Env;
+use quorate_setup::cluster_dir::shell_word;
 use serde::Serialize;
 
-use super::selling::{self, Selling};
+use super::selling::{self, Selling, Step};
 use crate::local_cluster::{
     children::Children,
     example,
@@ -41,18 +42,6 @@ struct Pages {
     till: String,
     /// Works once.
     console: String,
-}
-
-pub(super) struct Step {
-    about: String,
-    pub(super) commands: Vec<String>,
-}
-
-impl Step {
-    pub(super) fn new(about: &str, commands: Vec<String>) -> Self {
-        let about = about.to_owned();
-        Self { about, commands }
-    }
 }
 
 impl Tour {
@@ -129,28 +118,20 @@ fn page(port: u16) -> String {
 
 /// Commands that prepare another shell.
 fn setup(here: &Path, context: &Path) -> Vec<String> {
-    let mut lines = vec![format!("cd {}", quoted(here))];
+    let mut lines = vec![format!("cd {}", shell_word(here))];
     let invoked_as = std::env::args_os().next().unwrap_or_default();
     let invoked_as = Path::new(&invoked_as);
     // A bare name was found in the PATH.
     if invoked_as.components().count() > 1 {
-        lines.push(format!("alias quorate={}", quoted(&here.join(invoked_as))));
+        lines.push(format!(
+            "alias quorate={}",
+            shell_word(&here.join(invoked_as))
+        ));
     }
     if here.join(DEMO_CONTEXT) != context {
-        lines.push(format!("export QUORATE_CONTEXT={}", quoted(context)));
+        lines.push(format!("export QUORATE_CONTEXT={}", shell_word(context)));
     }
     lines
-}
-
-/// Quoted for a shell.
-pub(super) fn quoted(path: &Path) -> String {
-    let text = path.display().to_string();
-    let plain = |character: char| character.is_ascii_alphanumeric() || "/._-+".contains(character);
-    if text.chars().all(plain) {
-        text
-    } else {
-        format!("'{}'", text.replace('\'', r"'\''"))
-    }
 }
 
 fn steps(layout: &Layout, children: &Children, cluster: &Populated, env: &Env) -> Vec<Step> {
@@ -209,8 +190,8 @@ fn steps(layout: &Layout, children: &Children, cluster: &Populated, env: &Env) -
             "bring it back, in the background: `kill %1` stops it",
             vec![format!(
                 "quorate node --config {} &>> {} &",
-                quoted(&config),
-                quoted(&layout.log_file(who))
+                shell_word(&config),
+                shell_word(&layout.log_file(who))
             )],
         ));
     }
@@ -227,8 +208,14 @@ mod tests {
 
     #[test]
     fn paths_can_be_pasted() {
-        assert_eq!(quoted(Path::new("/tmp/quorate-demo")), "/tmp/quorate-demo");
-        assert_eq!(quoted(Path::new("/tmp/my demo's")), r"'/tmp/my demo'\''s'");
+        assert_eq!(
+            shell_word(Path::new("/tmp/quorate-demo")),
+            "/tmp/quorate-demo"
+        );
+        assert_eq!(
+            shell_word(Path::new("/tmp/my demo's")),
+            r"'/tmp/my demo'\''s'"
+        );
     }
 
     #[test]

@@ -91,7 +91,7 @@ pub struct LoadArgs {
 
     /// Threads of the generator
     #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u16).range(1..=64))]
-    pub threads: u16,
+    pub(super) threads: u16,
 
     /// Write every call and its answer to this file, as JSON lines for `quorate-check`, and list every person at the end
     #[arg(long, value_name = "FILE")]

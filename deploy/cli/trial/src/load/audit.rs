@@ -1,22 +1,21 @@
 //! Lists every person of a history once more, so that the checker sees what was recorded.
 
-use std::{collections::BTreeSet, time::Duration};
+use std::{cell::RefCell, collections::BTreeSet, time::Duration};
 
-use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_client::ReadError;
-use quorate_common::{context::CliContext, exit::Failure, ui::progress};
+use quorate_common::{context::CliContext, exit::Failure};
 use quorate_proto::{
     time::unix_ms,
     v1::{ListSalesResponse, Purchase},
 };
 
-use super::{history::HistoryFile, testbed::Testbed};
+use super::{
+    history::HistoryFile,
+    testbed::{Testbed, for_each},
+};
 
 /// Concurrent lists.
 const LISTS: usize = 512;
-
-/// Each list has a client number of its own, which no client of the load has.
-const FIRST_CLIENT: u64 = 1 << 31;
 
 /// Attempts for each list: the cluster may be electing leaders.
 const ATTEMPTS: u32 = 5;
@@ -36,29 +35,23 @@ pub(super) async fn audit(
     let persons: BTreeSet<u64> = history.persons();
     let customers = &testbed.customers;
     let registered = customers.registered_before.iter().copied();
-    let mut known: BTreeSet<u64> = registered.filter(|it| persons.contains(it)).collect();
+    let known = RefCell::new(BTreeSet::from_iter(
+        registered.filter(|person| persons.contains(person)),
+    ));
     let is_earlier =
         |sale: &Purchase| sale.sold_at.as_ref().and_then(unix_ms) < Some(history.started_ms);
-    let bar = progress::counter("lists", persons.len() as u64, context.output);
-    let listed = stream::iter(FIRST_CLIENT..)
-        .zip(stream::iter(persons))
-        .map(|(client, person)| {
-            let bar = &bar;
-            async move {
-                let start = context.env.monotonic();
-                let sales = list(person, testbed).await?;
-                let has_bought = sales.purchases.iter().any(is_earlier);
-                let record = |by| customers.holders.listed(by, person, &Ok(sales));
-                history.add(client, 0, start..context.env.monotonic(), record);
-                bar.inc(1);
-                Ok::<_, ReadError>(has_bought.then_some(person))
-            }
-        })
-        .buffer_unordered(LISTS)
-        .try_collect::<Vec<_>>()
-        .await;
-    bar.finish_and_clear();
-    known.extend(listed?.into_iter().flatten());
+    let add_list = async |person: u64| {
+        let start = context.env.monotonic();
+        let sales = list(person, testbed).await?;
+        if sales.purchases.iter().any(is_earlier) {
+            known.borrow_mut().insert(person);
+        }
+        let record = |by| customers.holders.listed(by, person, &Ok(sales));
+        history.add(0, start..context.env.monotonic(), record);
+        Ok(())
+    };
+    for_each("lists", persons.into_iter(), LISTS, add_list, context).await?;
+    let known = known.into_inner();
     if !known.is_empty() {
         tracing::warn!(
             holders = known.len(),

@@ -1,14 +1,13 @@
 //! Finds the program of a load, and invents holders for it.
 
-use quorate_client::AdminClient;
 use quorate_common::{
     context::CliContext,
     exit::Failure,
     quantity::Quantity,
     ui::{output::counted, progress},
 };
+use quorate_policy::stored::Stored;
 use quorate_proto::{
-    admin::ListProgramsRequest,
     ids::ProgramId,
     limits::RULE_LIMIT_MAX,
     program::{Program, ProgramDraft, sample},
@@ -92,13 +91,9 @@ impl Customers {
         ));
         let (operator, time_limit) = (context.operator()?, context.full_read_time_limit());
         let bar = progress::counter("holders", self.count, context.output);
-        // Numbered imports would fill the operators' list, and displace one that awaits approval.
-        let calls = quorate_workload::OperatorCalls::Earlier;
         let enrolled = self
             .holders
-            .enrol(0..self.count, &operator, calls, time_limit, &|done| {
-                bar.inc(done)
-            })
+            .enrol(0..self.count, &operator, time_limit, &|done| bar.inc(done))
             .await;
         bar.finish_and_clear();
         self.registered_before = enrolled.map_err(not_enrolled)?;
@@ -137,18 +132,18 @@ pub(crate) fn not_enrolled(error: EnrolError) -> Failure {
     match error {
         EnrolError::Call(error) => error.into(),
         EnrolError::Refused(_) => Failure::unexpected(error.to_string()),
+        EnrolError::ImportWaits(number) => Failure::usage(error.to_string()).next(format!(
+            "approve it first, with `quorate admin register import FILE --approve {number}`"
+        )),
+        EnrolError::NeedsApproval => Failure::usage(error.to_string())
+            .next("let two operators run `quorate admin register guards --second-operator off`"),
     }
 }
 
 /// Only operators get a program as a whole.
 async fn find_program(id: ProgramId, context: &CliContext) -> Result<Program, Failure> {
-    let listed = context
-        .admin(ListProgramsRequest {}, AdminClient::list_programs)
-        .await?;
-    let found = listed.programs.iter().find(|it| it.id == id.as_str());
-    let found = found.ok_or_else(|| Failure::usage(format!("the cluster has no program {id}")))?;
-    Program::from_contract(found.clone(), listed.supplement_of(&found.id))
-        .map_err(|error| Failure::unexpected(error.to_string()))
+    let found = Stored::read(context).await?.find(id).cloned();
+    found.ok_or_else(|| Failure::usage(format!("the cluster has no program {id}")))
 }
 
 fn korean(id: ProgramId, seed: u64) -> Holders {

@@ -8,14 +8,15 @@ use std::{
     io::{self, BufWriter},
     ops::Range,
     path::Path,
-    sync::{Mutex, MutexGuard, PoisonError},
     time::Duration,
 };
 
-use quorate_check::{AnyHistory, AnyRecord};
-use quorate_workload::{Caller, Holders};
-
-use super::tally::micros;
+use parking_lot::Mutex;
+use quorate_driver::micros;
+use quorate_workload::{
+    Caller, Holders,
+    history::{History, Record},
+};
 
 /// Kept in memory before it is written: all of a short load. The cluster may be on this machine, where writing would
 /// delay its syncs.
@@ -27,7 +28,7 @@ pub(super) struct HistoryFile {
     /// The ledger's time at the start, Unix milliseconds.
     pub(super) started_ms: i64,
     /// Without records, which go to the file at once.
-    history: AnyHistory,
+    history: History,
     state: Mutex<State>,
 }
 
@@ -42,7 +43,7 @@ impl HistoryFile {
     /// Starts a file with the first line of an empty history.
     pub(super) fn create(
         path: &Path,
-        history: AnyHistory,
+        history: History,
         started: Duration,
         started_ms: i64,
     ) -> io::Result<Self> {
@@ -61,23 +62,20 @@ impl HistoryFile {
         })
     }
 
-    /// Adds a call that a client made at a site between two monotonic times. Calls of one client do not overlap.
+    /// Adds a call that was made at a site between two monotonic times.
     pub(super) fn add(
         &self,
-        client: u64,
         site: usize,
         time: Range<Duration>,
-        record: impl FnOnce(Caller) -> AnyRecord,
+        record: impl FnOnce(Caller) -> Record,
     ) {
         let record = record(Caller {
-            // The first of four billion calls is long over when its number is used again.
-            client: client as u32,
             site: site as u64,
             start_us: micros(time.start.saturating_sub(self.started)),
             end_us: micros(time.end.saturating_sub(self.started)),
         });
-        let mut state = self.state();
-        state.persons.insert(record.summary().holder);
+        let mut state = self.state.lock();
+        state.persons.insert(record.holder);
         if state.failure.is_none() {
             state.failure = record.write(&mut state.file).err();
         }
@@ -85,7 +83,7 @@ impl HistoryFile {
 
     /// Every person with a call.
     pub(super) fn persons(&self) -> BTreeSet<u64> {
-        self.state().persons.clone()
+        self.state.lock().persons.clone()
     }
 
     /// Writes the facts about the persons, of whom the cluster knew some before the load.
@@ -94,10 +92,7 @@ impl HistoryFile {
         holders: &Holders,
         known_before: &BTreeSet<u64>,
     ) -> io::Result<()> {
-        let mut state = self
-            .state
-            .into_inner()
-            .unwrap_or_else(PoisonError::into_inner);
+        let mut state = self.state.into_inner();
         if let Some(failure) = state.failure {
             return Err(failure);
         }
@@ -107,9 +102,5 @@ impl HistoryFile {
         }
         self.history.write_facts(&mut state.file)?;
         state.file.into_inner()?.sync_all()
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

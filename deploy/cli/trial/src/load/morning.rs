@@ -3,15 +3,12 @@
 //!
 //! Family sizes, quantities and shares are plausible and not measured. The sizes of the sites follow Zipf's law.
 
-use std::{
-    cmp::Reverse,
-    collections::{BTreeSet, BinaryHeap},
-};
+use std::{cmp::Reverse, collections::BinaryHeap};
 
 use quorate_proto::quantity::Amount;
 use quorate_workload::prng::Prng;
 
-use super::plan::{Act, Order, Plan, Visit};
+use super::plan::{Act, Order, Visit};
 
 /// The shares of visits for 1, 2, 3 and 4 persons.
 const FAMILY_SHARES: [f64; 4] = [0.55, 0.20, 0.13, 0.12];
@@ -55,16 +52,15 @@ struct SecondAttempt {
     first_site: usize,
 }
 
-/// The size of a morning.
-#[derive(Debug, PartialEq, Eq)]
-pub(crate) struct Outline {
-    pub(crate) calls: u64,
-    /// Sites with a visit.
-    pub(crate) sites: BTreeSet<usize>,
-}
-
 impl Morning {
-    pub(crate) fn new(seed: u64, sites: usize, persons: u64, check_share: f64) -> Self {
+    /// Nobody asks for more units than `quantity_max`.
+    pub(crate) fn new(
+        seed: u64,
+        sites: usize,
+        persons: u64,
+        check_share: f64,
+        quantity_max: u32,
+    ) -> Self {
         let mut prng = Prng::new(seed);
         Self {
             sites: Zipf::new(sites, &mut prng),
@@ -72,35 +68,10 @@ impl Morning {
             persons,
             next_person: 0,
             check_share,
-            quantity_max: u32::MAX,
+            quantity_max,
             visits: 0,
             second_attempts: BinaryHeap::new(),
         }
-    }
-
-    /// The same morning, in which nobody asks for more units than this.
-    pub(super) fn at_most(self, quantity_max: u32) -> Self {
-        Self {
-            quantity_max,
-            ..self
-        }
-    }
-
-    /// Computes the size without any call.
-    pub(crate) fn outline(mut self) -> Outline {
-        let mut outline = Outline {
-            calls: 0,
-            sites: BTreeSet::new(),
-        };
-        while let Some(visit) = self.next_visit() {
-            outline.sites.insert(visit.site);
-            outline.calls += visit
-                .orders
-                .iter()
-                .map(|order| order.act.calls())
-                .sum::<u64>();
-        }
-        outline
     }
 
     fn family_visit(&mut self) -> Visit {
@@ -110,10 +81,7 @@ impl Morning {
         for _ in 0..size {
             let person = self.next_person;
             self.next_person += 1;
-            let quantity = match self.prng.happens(TWO_UNITS_SHARE) {
-                true => 2,
-                false => 1,
-            };
+            let quantity = 1 + u32::from(self.prng.happens(TWO_UNITS_SHARE));
             orders.push(self.order(person, quantity));
             if self.prng.happens(SECOND_ATTEMPT_SHARE) {
                 let (least, most) = WALK_VISITS;
@@ -131,7 +99,7 @@ impl Morning {
     fn second_visit(&mut self, attempt: &SecondAttempt) -> Visit {
         let mut site = self.sites.pick(&mut self.prng);
         if site == attempt.first_site {
-            site = self.sites.after(site);
+            site = (site + 1) % self.sites.by_rank.len();
         }
         let order = self.order(attempt.person, attempt.quantity);
         Visit {
@@ -167,8 +135,10 @@ impl Morning {
     }
 }
 
-impl Plan for Morning {
-    fn next_visit(&mut self) -> Option<Visit> {
+impl Iterator for Morning {
+    type Item = Visit;
+
+    fn next(&mut self) -> Option<Visit> {
         let all_served = self.next_person == self.persons;
         let due = self
             .second_attempts
@@ -218,11 +188,6 @@ impl Zipf {
         let rank = self.cumulative.partition_point(|sum| *sum <= point);
         self.by_rank[rank.min(self.by_rank.len() - 1)]
     }
-
-    /// Another site, if there is one.
-    fn after(&self, site: usize) -> usize {
-        (site + 1) % self.by_rank.len()
-    }
 }
 
 #[cfg(test)]
@@ -234,8 +199,7 @@ mod tests {
     const PERSONS: u64 = 100_000;
 
     fn visits(seed: u64) -> Vec<Visit> {
-        let mut morning = Morning::new(seed, 1_000, PERSONS, 0.25);
-        std::iter::from_fn(|| morning.next_visit()).collect()
+        Morning::new(seed, 1_000, PERSONS, 0.25, u32::MAX).collect()
     }
 
     #[test]
@@ -283,6 +247,7 @@ mod tests {
             by_site[visit.site] += 1;
         }
         by_site.sort_unstable_by_key(|count| Reverse(*count));
+        assert!(by_site[900] > 0);
         let expected = 10_f64.powf(ZIPF_EXPONENT);
         let found = by_site[0] as f64 / by_site[9] as f64;
         assert!((found / expected - 1.0).abs() < 0.2, "{found}");
@@ -306,17 +271,5 @@ mod tests {
     fn the_same_seed_is_the_same_morning() {
         assert_eq!(visits(5), visits(5));
         assert_ne!(visits(5), visits(6));
-    }
-
-    #[test]
-    fn the_outline_is_that_of_the_morning() {
-        let outline = Morning::new(1, 1_000, PERSONS, 0.25).outline();
-        let calls: u64 = visits(1)
-            .iter()
-            .flat_map(|visit| &visit.orders)
-            .map(|order| order.act.calls())
-            .sum();
-        assert_eq!(outline.calls, calls);
-        assert!(outline.sites.len() > 900);
     }
 }

@@ -4,16 +4,11 @@ use quorate_client::ReadError;
 use quorate_common::{exit::Failure, quantity::with_largest_sale};
 use quorate_proto::{ids::ProgramId, quantity::Amount, v1::DenialReason};
 
-use super::{
-    player::Played,
-    tally::{Answers, Tally},
-    testbed::Testbed,
-};
+use super::{player::Played, tally::Tally};
 
 /// `None`: something was granted, or may have been, or nothing was sent.
-pub(super) async fn why(played: &Played, testbed: &Testbed) -> Option<String> {
-    let tally = &played.tally;
-    if played.unresolved > 0 {
+pub(super) async fn why(Played { tally, testbed, .. }: &Played) -> Option<String> {
+    if tally.unknown.left > 0 {
         return None;
     }
     if tally.answered() > 0 {
@@ -33,8 +28,9 @@ pub(super) async fn why(played: &Played, testbed: &Testbed) -> Option<String> {
 
 /// Explains the most frequent denial, if no sale was granted. A load without sales is judged by its checks.
 fn denied(tally: &Tally, program: ProgramId) -> Option<String> {
-    let is_answered = |it: &&Answers| it.granted > 0 || !it.denied.is_empty();
-    let answers = [&tally.sales, &tally.checks].into_iter().find(is_answered);
+    let answers = [&tally.sales, &tally.checks]
+        .into_iter()
+        .find(|answers| answers.answered() > 0);
     let answers = answers.filter(|it| it.granted == 0)?;
     let (reason, _) = answers.denied.iter().max_by_key(|(_, count)| **count)?;
     let why = match reason {
@@ -67,7 +63,7 @@ mod tests {
     #[test]
     fn the_advice_fits_the_denials() {
         let advice = |reason, left, granted| {
-            let mut tally = Tally::new();
+            let mut tally = Tally::default();
             tally.sales.denied.insert(reason, 10);
             (tally.sales.left_max, tally.sales.granted) = (Amount::whole(left), granted);
             denied(&tally, "fuel".parse().unwrap())

@@ -40,57 +40,33 @@ impl Act {
     }
 }
 
-/// A source of visits; `None` at its end.
-pub(crate) trait Plan: Send {
-    fn next_visit(&mut self) -> Option<Visit>;
-}
+/// The visits of a load, in order.
+pub(crate) type Plan = Box<dyn Iterator<Item = Visit> + Send>;
 
-/// One order per visit, for one person after the other.
-pub(crate) struct Steady {
-    prng: Prng,
-    sites: u64,
+/// One order for each visit, for one person after the other, without an end.
+pub(crate) fn steady(
+    seed: u64,
+    sites: usize,
     persons: u64,
     quantity: Amount,
     check_share: f64,
-    next_person: u64,
-}
-
-impl Steady {
-    pub(crate) fn new(
-        seed: u64,
-        sites: usize,
-        persons: u64,
-        quantity: Amount,
-        check_share: f64,
-    ) -> Self {
-        Self {
-            prng: Prng::new(seed),
-            sites: sites as u64,
-            persons,
-            quantity,
-            check_share,
-            next_person: 0,
-        }
-    }
-}
-
-impl Plan for Steady {
-    fn next_visit(&mut self) -> Option<Visit> {
-        let act = match self.prng.happens(self.check_share) {
-            true => Act::Check,
-            false => Act::Sell,
+) -> Plan {
+    let mut prng = Prng::new(seed);
+    Box::new((0..persons).cycle().map(move |person| {
+        let act = if prng.happens(check_share) {
+            Act::Check
+        } else {
+            Act::Sell
         };
-        let person = self.next_person;
-        self.next_person = (person + 1) % self.persons;
-        Some(Visit {
-            site: self.prng.below(self.sites) as usize,
+        Visit {
+            site: prng.index(sites),
             orders: vec![Order {
                 person,
-                quantity: self.quantity,
+                quantity,
                 act,
             }],
-        })
-    }
+        }
+    }))
 }
 
 #[cfg(test)]
@@ -99,19 +75,15 @@ mod tests {
 
     #[test]
     fn a_steady_load_cycles_through_the_people() {
-        let mut plan = Steady::new(1, 4, 3, Amount::ONE, 0.0);
-        let persons: Vec<_> = (0..7)
-            .filter_map(|_| plan.next_visit())
-            .map(|visit| visit.orders[0].person)
-            .collect();
+        let visits = steady(1, 4, 3, Amount::ONE, 0.0).take(7);
+        let persons = Vec::from_iter(visits.map(|visit| visit.orders[0].person));
         assert_eq!(persons, [0, 1, 2, 0, 1, 2, 0]);
     }
 
     #[test]
     fn checks_take_their_share() {
-        let mut plan = Steady::new(1, 4, 1_000, Amount::ONE, 0.25);
-        let checks = (0..10_000)
-            .filter_map(|_| plan.next_visit())
+        let visits = steady(1, 4, 1_000, Amount::ONE, 0.25).take(10_000);
+        let checks = visits
             .filter(|visit| visit.orders[0].act == Act::Check)
             .count();
         assert!((2_300..2_700).contains(&checks), "{checks}");

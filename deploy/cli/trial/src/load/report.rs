@@ -2,15 +2,14 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use quorate_check::saturation::is_saturated;
 use quorate_common::{
     exit::Exit,
     ui::{
-        counter::with_unit,
-        output::{Painter, Style, counted, facts, table, thousands},
+        output::{Painter, Style, counted, facts, table, thousands, with_unit},
         show::UNITS_NOTE,
     },
 };
+use quorate_driver::{is_saturated, micros};
 use quorate_proto::status::ErrorReason;
 use serde::Serialize;
 
@@ -18,12 +17,12 @@ use super::{
     args::{LoadArgs, Profile},
     customers::Customers,
     player::Played,
-    tally::{Answers, Latency, Tally, micros},
+    tally::{Answers, Resent, Tally, Unknown},
     totals::Comparison,
 };
 
 /// Scripts depend on the names. Latencies are microseconds.
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 pub(super) struct Report {
     profile: &'static str,
     seed: u64,
@@ -60,9 +59,6 @@ pub(super) struct Report {
     nothing_granted: Option<String>,
     /// What the granted sales contain.
     goods: Vec<Sold>,
-    /// Whether `goods` says more than the units of the sales do.
-    #[serde(skip)]
-    takes_lines: bool,
     /// Requests for less than `--qty`.
     below_qty: u64,
     /// The file with the history; `None`: not requested.
@@ -79,7 +75,7 @@ struct Sold {
 }
 
 /// Calls of one kind that were answered.
-#[derive(Serialize)]
+#[derive(Default, Serialize)]
 struct Calls {
     granted: u64,
     /// Of all products together, rounded up to a whole number.
@@ -91,27 +87,23 @@ struct Calls {
     latency_us: Option<Latency>,
 }
 
-/// Answered requests that were repeated.
-#[derive(Serialize)]
-struct Resent {
-    count: u64,
-    /// Repeats with another answer than the first. Must be 0.
-    unequal: u64,
-}
-
-/// Sales with an unknown outcome at first.
-#[derive(Serialize)]
-struct Unknown {
-    count: u64,
-    /// Answered when they were repeated.
-    resolved: u64,
-    /// Still unknown.
-    left: usize,
+/// Microseconds.
+#[derive(Clone, Copy, Serialize)]
+struct Latency {
+    mean: u64,
+    p50: u64,
+    p90: u64,
+    p99: u64,
+    #[serde(rename = "p99.9")]
+    p99_9: u64,
+    max: u64,
 }
 
 impl Calls {
     fn new(answers: &Answers, elapsed: Duration, saturated: bool) -> Self {
-        let measured = answers.measured();
+        let (measured, mean) = (answers.latencies.count(), micros(answers.latencies.mean()));
+        let [p50, p90, p99, p99_9, max] =
+            [0.5, 0.9, 0.99, 0.999, 1.0].map(|share| micros(answers.latencies.at(share)));
         Self {
             granted: answers.granted,
             units: answers.units(),
@@ -121,13 +113,20 @@ impl Calls {
                 .map(|(reason, count)| (reason.short_name(), *count))
                 .collect(),
             measured,
-            per_second: ratio(measured as f64, elapsed.as_secs_f64()),
-            latency_us: (measured > 0 && !saturated).then(|| answers.latency()),
+            per_second: if elapsed.is_zero() {
+                0.0
+            } else {
+                measured as f64 / elapsed.as_secs_f64()
+            },
+            latency_us: (measured > 0 && !saturated).then_some(Latency {
+                mean,
+                p50,
+                p90,
+                p99,
+                p99_9,
+                max,
+            }),
         }
-    }
-
-    fn answered(&self) -> u64 {
-        self.granted + self.denied.values().sum::<u64>()
     }
 }
 
@@ -136,13 +135,11 @@ impl Report {
         args: &LoadArgs,
         seed: u64,
         played: &Played,
-        customers: &Customers,
         verify: Option<Comparison>,
         nothing_granted: Option<String>,
     ) -> Self {
-        let tally = &played.tally;
-        let cores = ratio(played.processor.as_secs_f64(), played.wall.as_secs_f64());
-        let late = tally.lateness_p99();
+        let (tally, cores) = (&played.tally, played.cores);
+        let late = (tally.lateness.count() > 0).then(|| tally.lateness.at(0.99));
         // A closed loop is never late: it sends less instead.
         let saturated =
             late.is_some_and(|late| is_saturated(cores / f64::from(args.threads), late));
@@ -162,25 +159,17 @@ impl Report {
             generator_cores: cores,
             generator_late_us: late.map(micros),
             generator_saturated: saturated,
-            left_out: played.left_out,
+            left_out: tally.left_out,
             sales: Calls::new(&tally.sales, played.elapsed, saturated),
             checks: Calls::new(&tally.checks, played.elapsed, saturated),
-            resent: Resent {
-                count: tally.resent,
-                unequal: tally.resent_unequal,
-            },
-            unknown: Unknown {
-                count: tally.unknown,
-                resolved: tally.resolved,
-                left: played.unresolved,
-            },
-            retries: played.retries,
+            resent: tally.resent,
+            unknown: tally.unknown,
+            retries: played.testbed.retries(),
             not_answered: tally.not_answered.clone(),
             verify,
             answered: tally.answered(),
             nothing_granted,
-            goods: goods(tally, customers),
-            takes_lines: customers.holders.program().takes_lines(),
+            goods: goods(tally, &played.testbed.customers),
             below_qty: if shows_lowered { tally.lowered } else { 0 },
             history: args.history.as_ref().map(|it| it.display().to_string()),
         }
@@ -227,19 +216,20 @@ impl Report {
             .iter()
             .filter(|(_, calls)| calls.measured > 0)
             .map(|(name, calls)| {
-                let latency = |value: fn(Latency) -> u64| {
-                    let latency = calls.latency_us.map(value);
-                    latency.map_or_else(|| "-".to_owned(), millis)
-                };
+                let all = calls
+                    .latency_us
+                    .map(|all| [all.p50, all.p90, all.p99, all.p99_9, all.max].map(millis));
+                let [p50, p90, p99, p99_9, max] =
+                    all.unwrap_or_else(|| ["-"; 5].map(str::to_owned));
                 [
                     (*name).to_owned(),
                     thousands(calls.measured),
                     thousands(calls.per_second.round() as u64),
-                    latency(|all| all.p50),
-                    latency(|all| all.p90),
-                    latency(|all| all.p99),
-                    latency(|all| all.p99_9),
-                    latency(|all| all.max),
+                    p50,
+                    p90,
+                    p99,
+                    p99_9,
+                    max,
                 ]
             });
         let head = [
@@ -258,9 +248,9 @@ impl Report {
             painter.paint(Style::Strong, &headline),
             facts(self.facts())
         );
+        let mut add = |paragraph: String| text += &format!("\n\n{paragraph}");
         if let Some(why) = &self.nothing_granted {
-            text.push_str("\n\n");
-            text.push_str(&painter.paint(Style::Bad, &format!("NOTHING GRANTED: {why}")));
+            add(painter.paint(Style::Bad, &format!("NOTHING GRANTED: {why}")));
         }
         if self.generator_saturated {
             let late = millis(self.generator_late_us.unwrap_or_default());
@@ -275,24 +265,21 @@ impl Report {
                 self.generator_cores,
                 counted(self.threads, "thread")
             );
-            text.push_str("\n\n");
-            text.push_str(&painter.paint(Style::Bad, &warning));
+            add(painter.paint(Style::Bad, &warning));
         }
         if let Some(verdict) = self.verdict(painter) {
-            text.push_str("\n\n");
-            text.push_str(&verdict);
+            add(verdict);
         }
         text
     }
 
     fn facts(&self) -> Vec<(&'static str, String)> {
         let mut granted = vec![counted(self.sales.granted, "sale")];
-        if self.takes_lines {
-            let goods = self.goods.iter();
-            granted.extend(
-                goods.map(|it| format!("{} {}", with_unit(&it.quantity, &it.unit), it.product)),
-            );
-        } else {
+        let shown =
+            |sold: &Sold| format!("{} {}", with_unit(&sold.quantity, &sold.unit), sold.product);
+        granted.extend(self.goods.iter().map(shown));
+        // A load that cannot read its program does not know the products.
+        if self.goods.is_empty() {
             granted.push(counted(self.sales.units, "unit"));
         }
         let mut facts = vec![("granted", granted.join(", "))];
@@ -304,9 +291,12 @@ impl Report {
             ));
         }
         facts.push(("denied", reasons(&self.sales.denied)));
-        if self.checks.answered() > 0 {
-            let yes = thousands(self.checks.granted);
-            let no = thousands(self.checks.answered() - self.checks.granted);
+        let (yes, no) = (
+            self.checks.granted,
+            self.checks.denied.values().sum::<u64>(),
+        );
+        if yes + no > 0 {
+            let [yes, no] = [yes, no].map(thousands);
             facts.push(("checked", format!("{yes} yes, {no} no")));
         }
         if self.resent.count > 0 {
@@ -322,15 +312,10 @@ impl Report {
             facts.push(("never started", counted(self.left_out, "arrival")));
         }
         if self.unknown.count > 0 {
-            facts.push((
-                "unknown",
-                format!(
-                    "{} at first, {} answered when repeated, {} left",
-                    thousands(self.unknown.count),
-                    thousands(self.unknown.resolved),
-                    thousands(self.unknown.left as u64)
-                ),
-            ));
+            let [count, resolved, left] =
+                [self.unknown.count, self.unknown.resolved, self.unknown.left].map(thousands);
+            let fate = format!("{count} at first, {resolved} answered when repeated, {left} left");
+            facts.push(("unknown", fate));
         }
         facts.push(("generator", format!("{:.2} cores", self.generator_cores)));
         if let Some(file) = &self.history {
@@ -357,13 +342,8 @@ impl Report {
             ]
         });
         let text = "DIFFERENT: the cluster does not count what was answered here";
-        let note = if self.takes_lines {
-            format!("\n{UNITS_NOTE}")
-        } else {
-            String::new()
-        };
         Some(format!(
-            "{}\n{}{note}",
+            "{}\n{}\n{UNITS_NOTE}",
             painter.paint(Style::Bad, text),
             table(["counted", "grants", "units", "denials"], &[1, 2], rows)
         ))
@@ -403,10 +383,6 @@ fn millis(micros: u64) -> String {
     format!("{:.1} ms", micros as f64 / 1000.0)
 }
 
-fn ratio(part: f64, whole: f64) -> f64 {
-    if whole > 0.0 { part / whole } else { 0.0 }
-}
-
 /// Whether a call was refused because of an option or the context.
 fn is_wrong_input(reason: &str) -> bool {
     matches!(
@@ -423,62 +399,24 @@ mod tests {
     use crate::load::{tally::tests::masks, totals::Totals};
 
     fn report() -> Report {
-        let none = |granted| Calls {
-            granted,
-            units: granted,
-            denied: BTreeMap::new(),
-            measured: 0,
-            per_second: 0.0,
-            latency_us: None,
+        let sales = Calls {
+            granted: 10,
+            ..Calls::default()
         };
         Report {
-            profile: "steady",
-            seed: 1,
-            clients: Some(64),
-            rate: None,
-            connections: 8,
-            threads: 1,
-            elapsed_seconds: 10.0,
-            generator_cores: 0.5,
-            generator_late_us: None,
-            generator_saturated: false,
-            left_out: 0,
-            sales: none(10),
-            checks: none(0),
-            resent: Resent {
-                count: 0,
-                unequal: 0,
-            },
-            unknown: Unknown {
-                count: 0,
-                resolved: 0,
-                left: 0,
-            },
-            retries: 0,
-            not_answered: BTreeMap::new(),
-            verify: None,
+            sales,
             answered: 10,
-            nothing_granted: None,
-            goods: Vec::new(),
-            takes_lines: false,
-            below_qty: 0,
-            history: None,
+            ..Report::default()
         }
-    }
-
-    fn differing() -> Comparison {
-        let cluster = Totals {
-            grants: 11,
-            ..Totals::default()
-        };
-        Comparison::new(Totals::default(), cluster)
     }
 
     #[test]
     fn a_saturated_generator_shows_no_latencies() {
-        let mut answers = Tally::new();
+        let mut answers = Tally::default();
         let verdict = Verdict::default();
-        answers.checked(&verdict, masks(1), Some(Duration::from_secs(3)));
+        answers
+            .checks
+            .count(&verdict, masks(1), Some(Duration::from_secs(3)));
         let calls = |saturated| Calls::new(&answers.checks, Duration::from_secs(1), saturated);
         assert!(calls(false).latency_us.is_some());
         assert!(calls(true).latency_us.is_none());
@@ -521,7 +459,6 @@ mod tests {
                 quantity: "5".to_owned(),
                 unit: "L".to_owned(),
             }],
-            takes_lines: true,
             below_qty: 10,
             history: Some("load.jsonl".to_owned()),
             verify: Some(Comparison::new(counts.clone(), counts)),
@@ -540,38 +477,20 @@ mod tests {
 
     #[test]
     fn the_exit_code_is_that_of_the_worst_problem() {
-        assert_eq!(report().exit(), Exit::Ok);
-        let differs = Report {
-            verify: Some(differing()),
-            ..report()
-        };
-        assert_eq!(differs.exit(), Exit::Difference);
-        let open = Report {
-            unknown: Unknown {
-                count: 1,
-                resolved: 0,
-                left: 1,
-            },
-            ..differs
-        };
-        assert_eq!(open.exit(), Exit::Unknown);
-        let unequal = Report {
-            resent: Resent {
-                count: 2,
-                unequal: 1,
-            },
-            ..open
-        };
-        assert_eq!(unequal.exit(), Exit::Difference);
-        let silent = Report {
-            answered: 0,
-            ..report()
-        };
-        assert_eq!(silent.exit(), Exit::Unavailable);
-        let invalid = Report {
-            not_answered: [("INVALID_QUANTITY".to_owned(), 5)].into(),
-            ..silent
-        };
-        assert_eq!(invalid.exit(), Exit::Usage);
+        for (differs, left, unequal, answered, cause, exit) in [
+            (false, 0, 0, 10, "OVERLOADED", Exit::Ok),
+            (true, 0, 0, 10, "OVERLOADED", Exit::Difference),
+            (true, 1, 0, 10, "OVERLOADED", Exit::Unknown),
+            (true, 1, 1, 10, "OVERLOADED", Exit::Difference),
+            (false, 0, 0, 0, "OVERLOADED", Exit::Unavailable),
+            (false, 0, 0, 0, "INVALID_QUANTITY", Exit::Usage),
+        ] {
+            let (mut report, mut cluster) = (report(), Totals::default());
+            cluster.grants += u64::from(differs);
+            report.verify = Some(Comparison::new(Totals::default(), cluster));
+            (report.unknown.left, report.resent.unequal) = (left, unequal);
+            (report.answered, report.not_answered) = (answered, [(cause.to_owned(), 5)].into());
+            assert_eq!(report.exit(), exit);
+        }
     }
 }

@@ -10,7 +10,7 @@ use quorate_proto::{
     v1::ReceiveStockRequest,
 };
 
-use super::testbed::Testbed;
+use super::{customers::Customers, testbed::Testbed};
 
 /// Concurrent deliveries.
 const DELIVERIES: usize = 64;
@@ -41,26 +41,22 @@ async fn receive(
 ) -> Result<(), WriteError> {
     let id = new_request_id(&testbed.env);
     let terminal = testbed.terminal(site, site as u64);
-    let mut request = ReceiveStockRequest {
+    let Customers {
+        holders, stand_ins, ..
+    } = &testbed.customers;
+    let request = ReceiveStockRequest {
         request_id: id.to_string(),
-        product: product.to_string(),
+        product: match stand_ins {
+            Some(_) => first_product(testbed.program, &terminal),
+            None => product.to_string(),
+        },
+        decimal_quantity: holders
+            .program()
+            .measure(Some(product))
+            .decimals
+            .text(steps),
         ..Default::default()
     };
-    if testbed.customers.stand_ins.is_some() {
-        request.product = first_product(testbed.program, &terminal);
-    }
-    let decimals = testbed
-        .customers
-        .holders
-        .program()
-        .measure(Some(product))
-        .decimals;
-    // Gateways of release 0.2.0 read only whole quantities.
-    if decimals.get() == 0 {
-        request.quantity = steps;
-    } else {
-        request.decimal_quantity = decimals.text(steps);
-    }
     let method = StockClient::receive_stock;
     // After a load that was too high, the gateways ask terminals to wait.
     let time_limit = testbed.time_limit.max(DELIVERY_TIME_MIN);

@@ -1,11 +1,7 @@
 //! Prepares the cluster for a load: imports the sites, enrols a device at each, opens the sessions, and spreads the
 //! connections over the gateways.
 
-use std::{
-    collections::BTreeSet,
-    sync::atomic::{AtomicBool, AtomicU64},
-    time::Duration,
-};
+use std::{collections::BTreeSet, time::Duration};
 
 use futures_util::{StreamExt as _, TryFutureExt as _, TryStreamExt as _, stream};
 use quorate_client::{
@@ -53,12 +49,6 @@ pub(super) struct Testbed {
     pub(super) program: ProgramId,
     /// For one call, retries included.
     pub(super) time_limit: Span,
-    /// Finished calls.
-    pub(super) calls: AtomicU64,
-    /// Orders that were answered.
-    pub(super) answered: AtomicU64,
-    /// Set to start no further visits.
-    pub(super) stopped: AtomicBool,
     pub(super) env: Env,
 }
 
@@ -113,7 +103,7 @@ impl Testbed {
         };
         log_in(&terminals, context).await?;
         if let Some(terminal) = terminals.iter().flatten().next() {
-            connect(terminal, &connections, context).await;
+            connect(terminal, &connections, context).await?;
         }
         Ok(Self {
             terminals,
@@ -121,9 +111,6 @@ impl Testbed {
             program: customers.holders.program().id(),
             customers,
             time_limit: context.time_limit,
-            calls: AtomicU64::new(0),
-            answered: AtomicU64::new(0),
-            stopped: AtomicBool::new(false),
             env: context.env.clone(),
         })
     }
@@ -131,11 +118,11 @@ impl Testbed {
     /// The terminal of a site, as client number `client` uses it.
     ///
     /// # Panics
-    /// The plan has a visit at a site that its outline lacks.
+    /// The site is not among those that were said to be used.
     pub(super) fn terminal(&self, site: usize, client: u64) -> Terminal {
         let terminal = self.terminals[site]
             .as_ref()
-            .expect("the outline of a plan has all its sites");
+            .expect("every site of the plan has a terminal");
         let connection = client % self.connections.len() as u64;
         terminal.over(self.connections[connection as usize].clone())
     }
@@ -202,28 +189,19 @@ async fn enroll(
     let key = DeviceKey::generate(&context.env);
     let device = device_of(&key);
     let used = used.unwrap_or_else(|| (0..sites.len()).collect());
-    let bar = progress::counter("devices", used.len() as u64, context.output);
     let identity = |index: usize| TerminalIdentity {
         site: sites[index],
         device,
         key: key.clone(),
     };
-    let enrolled = stream::iter(used.iter().map(|index| {
+    let enrol = async |index: &usize| {
         let device = identity(*index).enrollment();
-        let bar = &bar;
-        async move {
-            operator
-                .change(device, AdminClient::enroll_device, context.time_limit)
-                .await?;
-            bar.inc(1);
-            Ok::<(), Failure>(())
-        }
-    }))
-    .buffer_unordered(ENROLMENTS)
-    .try_collect::<()>()
-    .await;
-    bar.finish_and_clear();
-    enrolled?;
+        operator
+            .change(device, AdminClient::enroll_device, context.time_limit)
+            .await?;
+        Ok(())
+    };
+    for_each("devices", used.iter(), ENROLMENTS, enrol, context).await?;
     let terminal = |index: usize| {
         let connection = connections[index % connections.len()].clone();
         Terminal::new(connection, identity(index))
@@ -241,57 +219,62 @@ fn device_of(key: &DeviceKey) -> DeviceId {
 }
 
 /// Makes a call on every connection, so that the load does not measure the handshakes.
-async fn connect(terminal: &Terminal, connections: &[Connection], context: &CliContext) {
+async fn connect(
+    terminal: &Terminal,
+    connections: &[Connection],
+    context: &CliContext,
+) -> Result<(), Failure> {
     let request = &GetChallengeRequest {
         site_code: terminal.site().to_string(),
         device_id: terminal.device().to_string(),
     };
-    let bar = &progress::counter("connections", connections.len() as u64, context.output);
-    let call = |connection: Connection| async move {
-        let terminal = terminal.over(connection);
-        // A connection that fails is dialled again by the load, which reports it.
+    let call = async |connection: &Connection| {
+        let (terminal, method) = (
+            terminal.over(connection.clone()),
+            SessionsClient::get_challenge,
+        );
+        // A connection that fails is dialled again by the load, which reports the failure.
         let _ = terminal
-            .read(
-                request.clone(),
-                SessionsClient::get_challenge,
-                context.time_limit,
-            )
+            .read(request.clone(), method, context.time_limit)
             .await;
-        bar.inc(1);
+        Ok(())
     };
-    stream::iter(connections.iter().cloned())
-        .for_each_concurrent(LOGINS, call)
-        .await;
-    bar.finish_and_clear();
+    for_each("connections", connections.iter(), LOGINS, call, context).await
 }
 
 async fn log_in(terminals: &[Option<Terminal>], context: &CliContext) -> Result<(), Failure> {
-    let terminals: Vec<_> = terminals.iter().flatten().collect();
-    let env = &context.env;
+    let (env, terminals) = (&context.env, Vec::from_iter(terminals.iter().flatten()));
     let give_up = env.monotonic() + LOGIN_TIME_MAX;
-    let bar = progress::counter("logins", terminals.len() as u64, context.output);
-    let logged_in = stream::iter(terminals.into_iter().map(|terminal| {
-        let bar = &bar;
-        async move {
-            while let Err(error) = terminal.log_in(context.time_limit).await {
-                let wait = match &error {
-                    SessionError::Unavailable(outage) => outage.retry_after,
-                    _ => None,
-                };
-                match wait {
-                    Some(wait) if env.monotonic() + wait < give_up => env.sleep(wait).await,
-                    _ => return Err(error.into()),
+    let log_in = async |terminal: &Terminal| {
+        while let Err(error) = terminal.log_in(context.time_limit).await {
+            match &error {
+                SessionError::Unavailable(outage)
+                    if let Some(wait) = outage.retry_after
+                        && env.monotonic() + wait < give_up =>
+                {
+                    env.sleep(wait).await
                 }
+                _ => return Err(error.into()),
             }
-            bar.inc(1);
-            Ok::<(), Failure>(())
         }
-    }))
-    .buffer_unordered(LOGINS)
-    .try_collect::<()>()
-    .await;
+        Ok(())
+    };
+    for_each("logins", terminals.into_iter(), LOGINS, log_in, context).await
+}
+
+/// Takes a step for each item, several at once, and shows the progress. The first failure ends all steps.
+pub(super) async fn for_each<Item>(
+    what: &'static str,
+    items: impl ExactSizeIterator<Item = Item>,
+    at_once: usize,
+    step: impl AsyncFn(Item) -> Result<(), Failure>,
+    context: &CliContext,
+) -> Result<(), Failure> {
+    let bar = progress::counter(what, items.len() as u64, context.output);
+    let steps = stream::iter(items).map(|item| step(item).map_ok(|()| bar.inc(1)));
+    let ended = steps.buffer_unordered(at_once).try_collect().await;
     bar.finish_and_clear();
-    logged_in
+    ended
 }
 
 #[cfg(test)]

@@ -4,10 +4,10 @@
 //! child), or killed itself (the kernel signals the child).
 
 use std::{
-    fs::{self, File},
+    fs,
     os::unix::process::ExitStatusExt as _,
-    path::{Path, PathBuf},
-    process::{ExitStatus, Stdio},
+    path::PathBuf,
+    process::{Command, ExitStatus, Stdio},
     time::Duration,
 };
 
@@ -15,13 +15,14 @@ use futures_util::{
     FutureExt as _,
     future::{select_all, try_join},
 };
-use quorate_common::{exit::Failure, process, threads::ThreadArgs};
-use quorate_link::Env;
+use quorate_common::{exit::Failure, threads::ThreadArgs};
+use quorate_driver::{Child, Log};
+use quorate_link::{Env, env::Elapsed};
 use rustix::process::Signal;
 use serde_json::{Value, json};
 use tokio::{
     io::{AsyncBufReadExt as _, BufReader},
-    process::{Child, Command},
+    process::ChildStdout,
 };
 
 use super::{
@@ -37,12 +38,6 @@ const READY_TIME_MAX: Duration = Duration::from_secs(60);
 /// Time between SIGTERM and SIGKILL. A node flushes its state meanwhile.
 const STOP_TIME_MAX: Duration = Duration::from_secs(15);
 
-/// Log lines that are printed when a child fails.
-const LOG_LINES_SHOWN: usize = 8;
-
-/// The end of a log that is read for them, bytes.
-const LOG_TAIL_BYTES: usize = 16 << 10;
-
 pub(crate) struct Children {
     layout: Layout,
     executable: PathBuf,
@@ -56,7 +51,6 @@ pub(crate) struct Children {
 
 struct Running {
     who: ProcessId,
-    pid: u32,
     child: Child,
 }
 
@@ -135,20 +129,13 @@ impl Children {
         let mut command = Command::new(&self.executable);
         command
             .args(["--output", "json", "--context"])
-            .arg(self.layout.context_file())
+            .arg(self.layout.context_file());
+        command
             .args(["console", "--allow-changes"])
-            .args(["--parent", &std::process::id().to_string()])
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(Stdio::null())
-            .process_group(0)
-            .kill_on_drop(true);
+            .stderr(Stdio::null());
+        let mut child = start("the console", &mut command)?;
         let failed = |why: String| Failure::unexpected(format!("the console did not start: {why}"));
-        let mut child = command.spawn().map_err(|error| failed(error.to_string()))?;
-        let stdout = child.stdout.take().expect("the output is piped");
-        let mut lines = BufReader::new(stdout).lines();
-        let line = self.env.timeout(READY_TIME_MAX, lines.next_line()).await;
-        let line = line.ok().and_then(Result::ok).flatten();
+        let line = first_line(&mut child, &self.env).await.ok().flatten();
         let line = line.ok_or_else(|| failed("it has printed nothing".to_owned()))?;
         let ready: Value =
             serde_json::from_str(&line).map_err(|error| failed(error.to_string()))?;
@@ -160,7 +147,7 @@ impl Children {
     /// The process id of a running child.
     pub(crate) fn pid(&self, who: ProcessId) -> Option<u32> {
         let running = self.running.iter().find(|running| running.who == who);
-        running.map(|running| running.pid)
+        running.map(|running| running.child.pid())
     }
 
     /// Waits until a child ends by itself; forever if none is left.
@@ -171,13 +158,13 @@ impl Children {
         let waits = self
             .running
             .iter_mut()
-            .map(|running| running.child.wait().boxed());
+            .map(|running| running.child.ended().boxed());
         let (status, index, _) = select_all(waits).await;
         let ended = self.running.swap_remove(index);
         if let Err(failure) = self.write_pids() {
             tracing::warn!(%failure, "the list of processes is not up to date");
         }
-        let log = log_tail(&self.layout.log_file(ended.who));
+        let log = Log(self.layout.log_file(ended.who)).tail();
         Ended::new(ended.who, status.ok(), log)
     }
 
@@ -187,19 +174,15 @@ impl Children {
             return;
         }
         let step = checklist.begin("stopping");
-        let env = self.env.clone();
         let ended_well = tokio::select! {
             biased;
             () = kill_now => false,
             () = async {
-                self.end_all(|who| matches!(who, ProcessId::Gateway(_)), &env).await;
-                self.end_all(|_| true, &env).await;
+                self.end_all(|who| matches!(who, ProcessId::Gateway(_))).await;
+                self.end_all(|_| true).await;
             } => true,
         };
-        for running in &mut self.running {
-            // Fails if it has just ended.
-            let _ended = running.child.kill().await;
-        }
+        self.running.clear();
         // Fails if it was never written.
         let _removed = fs::remove_file(self.layout.pids_file());
         step.done(match ended_well {
@@ -208,89 +191,68 @@ impl Children {
         });
     }
 
-    async fn end_all(&mut self, whom: impl Fn(ProcessId) -> bool, env: &Env) {
-        let (mut asked, rest): (Vec<_>, Vec<_>) = self
-            .running
-            .drain(..)
-            .partition(|running| whom(running.who));
+    async fn end_all(&mut self, whom: impl Fn(ProcessId) -> bool) {
+        let asked = Vec::from_iter(self.running.extract_if(.., |running| whom(running.who)));
         for running in &asked {
-            process::terminate(running.pid);
+            let _has_ended = running.child.signal(Signal::TERM);
         }
-        for running in &mut asked {
-            let ended = env.timeout(STOP_TIME_MAX, running.child.wait()).await;
-            if ended.is_err() {
-                tracing::warn!(name = running.who.name(), "did not end in time: killed");
-                let _ended = running.child.kill().await;
+        for Running { who, mut child } in asked {
+            if self
+                .env
+                .timeout(STOP_TIME_MAX, child.ended())
+                .await
+                .is_err()
+            {
+                tracing::warn!(name = who.name(), "did not end in time: killed");
             }
         }
-        self.running = rest;
     }
 
     fn start(&mut self, who: ProcessId) -> Result<(), Failure> {
-        let log_path = self.layout.log_file(who);
-        let log = File::options().create(true).append(true).open(&log_path);
-        let log = log.map_err(|error| cannot_write(&log_path, &error))?;
+        let log = Log(self.layout.log_file(who));
         let mut command = Command::new(&self.executable);
         command
             .args(["--output", "json", who.kind(), "--config"])
             .arg(self.layout.config_file(who))
-            .args(["--threads", &self.threads.to_string()]);
+            .args(["--threads", &self.threads.to_string()])
+            .stderr(log.append().map_err(|error| cannot_write(&log.0, &error))?);
         if matches!(who, ProcessId::Node(_)) {
-            command.arg("--low-priority");
+            // Migrating is safe: this process starts all nodes, so no node of an earlier release runs.
+            command.arg("--migrate");
         }
-        command
-            .args(["--parent", &std::process::id().to_string()])
-            .stdin(Stdio::null())
-            .stdout(Stdio::piped())
-            .stderr(log)
-            // Ctrl-C is for this process only, which stops its children in order.
-            .process_group(0)
-            .kill_on_drop(true);
-        let child = command.spawn();
-        let child = child.map_err(|error| {
-            Failure::unexpected(format!("cannot start {}: {error}", who.name()))
-        })?;
-        let pid = child.id().unwrap_or_default();
-        self.running.push(Running { who, pid, child });
+        let child = start(&who.name(), &mut command)?;
+        self.running.push(Running { who, child });
         self.write_pids()
     }
 
     /// Waits for the one line that a child prints when it is ready.
     async fn await_ready(&mut self, who: ProcessId, checklist: &Checklist) -> Result<(), Failure> {
-        let name = who.name();
+        let (name, log) = (who.name(), Log(self.layout.log_file(who)));
         let step = checklist.begin(&name);
-        let log_path = self.layout.log_file(who);
-        let env = self.env.clone();
-        let running = self.running.iter_mut().find(|running| running.who == who);
-        let running = running.expect("a child that was started runs until it is seen to end");
-        let stdout = running.child.stdout.take();
-        let mut lines = BufReader::new(stdout.expect("the output is piped")).lines();
-        match env.timeout(READY_TIME_MAX, lines.next_line()).await {
-            Ok(Ok(Some(_ready))) => {
-                // The pipe stays open, so that the child can print until it ends.
-                drop(env.spawn("child-output", async move {
-                    while let Ok(Some(_)) = lines.next_line().await {}
-                }));
-                let (pid, address) = (running.pid, self.layout.address(who));
+        let index = self.running.iter().position(|running| running.who == who);
+        let index = index.expect("a child that was started runs until it is seen to end");
+        let child = &mut self.running[index].child;
+        let what = match first_line(child, &self.env).await {
+            Ok(Some(_ready)) => {
+                let (pid, address) = (child.pid(), self.layout.address(who));
                 step.done(&format!("{name:<10} {address:<16} process {pid}"));
-                Ok(())
+                return Ok(());
             }
-            Ok(_) => {
-                let how = describe(running.child.wait().await.ok());
+            Ok(None) => {
+                let how = describe(child.ended().await.ok());
+                // Its id is free now, so it must get no signal when the others are stopped.
+                self.running.remove(index);
                 drop(step);
                 checklist.failed(&format!("{name} {how}"));
-                checklist.quote(&log_tail(&log_path));
-                Err(Failure::unexpected(format!("{name} {how} while starting"))
-                    .next(format!("see {}", log_path.display())))
+                format!("{name} {how} while starting")
             }
-            Err(_elapsed) => {
+            Err(Elapsed) => {
                 drop(step);
-                checklist.quote(&log_tail(&log_path));
-                let seconds = READY_TIME_MAX.as_secs();
-                let what = format!("{name} was not ready after {seconds} s");
-                Err(Failure::unexpected(what).next(format!("see {}", log_path.display())))
+                format!("{name} was not ready after {} s", READY_TIME_MAX.as_secs())
             }
-        }
+        };
+        checklist.quote(&log.tail());
+        Err(Failure::unexpected(what).next(format!("see {}", log.0.display())))
     }
 
     /// Writes the process ids to a file, for people and tests that kill processes.
@@ -302,7 +264,7 @@ impl Children {
                 .map(|running| {
                     json!({
                         "name": running.who.name(),
-                        "pid": running.pid,
+                        "pid": running.child.pid(),
                         "address": self.layout.address(running.who),
                     })
                 })
@@ -322,6 +284,25 @@ impl Children {
     }
 }
 
+/// Starts a command of this binary, which ends by itself if this process is killed.
+fn start(name: &str, command: &mut Command) -> Result<Child, Failure> {
+    command.args(["--parent", &std::process::id().to_string()]);
+    Child::start(command.stdout(Stdio::piped()))
+        .map_err(|error| Failure::unexpected(format!("cannot start {name}: {error}")))
+}
+
+/// The first line that a child prints; `None`: the child has ended without a line.
+async fn first_line(child: &mut Child, env: &Env) -> Result<Option<String>, Elapsed> {
+    let output = ChildStdout::from_std(child.output().expect("the output is piped"));
+    let mut lines = BufReader::new(output.expect("a pipe can be polled")).lines();
+    let first = env.timeout(READY_TIME_MAX, lines.next_line()).await?;
+    // The pipe stays open, so that the child can print until it ends.
+    env.spawn("child-output", async move {
+        while let Ok(Some(_)) = lines.next_line().await {}
+    });
+    Ok(first.ok().flatten())
+}
+
 /// The exit status, to follow the name of a process.
 fn describe(status: Option<ExitStatus>) -> String {
     let Some(status) = status else {
@@ -334,31 +315,9 @@ fn describe(status: Option<ExitStatus>) -> String {
     }
 }
 
-/// The last lines of a log; none if it cannot be read.
-fn log_tail(path: &Path) -> Vec<String> {
-    let content = fs::read(path).unwrap_or_default();
-    let tail = &content[content.len().saturating_sub(LOG_TAIL_BYTES)..];
-    let text = String::from_utf8_lossy(tail);
-    let lines: Vec<_> = text.lines().map(str::to_owned).collect();
-    lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..].to_vec()
-}
-
 #[cfg(test)]
 mod tests {
-    #![allow(clippy::unwrap_used, reason = "tests")]
     use super::*;
-
-    #[test]
-    fn the_end_of_a_log_is_its_last_lines() {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("node.log");
-        assert!(log_tail(&path).is_empty());
-        let text: String = (0..10_000).map(|line| format!("line {line}\n")).collect();
-        fs::write(&path, text).unwrap();
-        let tail = log_tail(&path);
-        assert_eq!(tail.len(), LOG_LINES_SHOWN);
-        assert_eq!(tail.last().unwrap(), "line 9999");
-    }
 
     #[test]
     fn exit_statuses_are_described() {

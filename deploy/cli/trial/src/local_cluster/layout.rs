@@ -86,7 +86,6 @@ impl ShapeArgs {
 pub(crate) struct Shape {
     pub(crate) nodes: u16,
     /// `None`: three.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) replicas: Option<u16>,
     pub(crate) shards: u32,
     pub(crate) gateways: u16,
@@ -94,10 +93,8 @@ pub(crate) struct Shape {
     #[serde(default)]
     pub(crate) program: ProgramName,
     /// The id of a program that takes the place of `program`, with sites and holders that are invented for it.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) other_program: Option<String>,
     /// `None`: real time.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
     pub(crate) clock: Option<ClockEntry>,
     /// Whether its gateways limit look-ups as in production. They keep all other limits in any case.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]

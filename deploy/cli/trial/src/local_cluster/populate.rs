@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use quorate_client::{ReadError, SessionError, StockClient, Terminal, TerminalIdentity};
+use quorate_client::{ReadError, SessionError, Terminal, TerminalIdentity};
 use quorate_common::{
     context::CliContext,
     exit::Failure,
@@ -17,7 +17,6 @@ use quorate_proto::{
     ids::SiteCode,
     program::Program,
     status::ErrorReason,
-    v1::{GetStockRequest, ReceiveStockRequest, SetHeldRequest, SetNoticeRequest},
 };
 use quorate_setup::founding::Founder;
 use quorate_workload::{Holder, examples};
@@ -137,6 +136,7 @@ pub(crate) async fn populate(
     }
     let step = checklist.begin("goods");
     let connection = context.connection()?;
+    let masks = layout.shape.program.program().first_product();
     for ((identity, index), number) in usable.into_iter().zip(1..) {
         // The same at every start, so that each change is made once.
         let site = identity.site;
@@ -147,45 +147,29 @@ pub(crate) async fn populate(
             continue;
         }
         if let Some(program) = &other {
-            for (product, quantity) in invented::sites::opening_stock(program, index) {
+            for (product, units) in invented::sites::opening_stock(program, index) {
                 let id = request_id(format!("opening stock of {product}").as_bytes());
-                let request = ReceiveStockRequest {
-                    request_id: id.to_string(),
-                    product: product.to_string(),
-                    quantity,
-                    ..ReceiveStockRequest::default()
-                };
-                let method = StockClient::receive_stock;
-                terminal.write(id, request, method, CALL_TIME_MAX).await?;
+                terminal
+                    .receive_stock(id, product, units, CALL_TIME_MAX)
+                    .await?;
             }
             continue;
         }
-        let id = request_id(b"opening stock");
-        let request = ReceiveStockRequest {
-            request_id: id.to_string(),
-            quantity: example::OPENING_STOCK[index],
-            ..ReceiveStockRequest::default()
-        };
-        let method = StockClient::receive_stock;
-        terminal.write(id, request, method, CALL_TIME_MAX).await?;
+        let (id, units) = (request_id(b"opening stock"), example::OPENING_STOCK[index]);
+        terminal
+            .receive_stock(id, masks, units, CALL_TIME_MAX)
+            .await?;
         if number == 6 {
             let id = request_id(b"notice");
-            let request = SetNoticeRequest {
-                request_id: id.to_string(),
-                notice: example::NOTICE.to_owned(),
-            };
-            let method = StockClient::set_notice;
-            terminal.write(id, request, method, CALL_TIME_MAX).await?;
+            terminal
+                .set_notice(id, example::NOTICE, CALL_TIME_MAX)
+                .await?;
         }
         if number == 8 {
             let id = request_id(b"tickets");
-            let request = SetHeldRequest {
-                request_id: id.to_string(),
-                held: example::HELD,
-                ..SetHeldRequest::default()
-            };
-            let method = StockClient::set_held;
-            terminal.write(id, request, method, CALL_TIME_MAX).await?;
+            terminal
+                .set_held(id, masks, example::HELD, CALL_TIME_MAX)
+                .await?;
         }
     }
     step.done(&format!(
@@ -220,11 +204,7 @@ pub(crate) async fn populate(
 /// Whether the terminal's site is open and has never received goods. A request id alone would not prevent a second delivery
 /// once it has expired.
 async fn awaits_goods(terminal: &Terminal) -> Result<bool, ReadError> {
-    let method = StockClient::get_stock;
-    match terminal
-        .read(GetStockRequest {}, method, CALL_TIME_MAX)
-        .await
-    {
+    match terminal.stock(CALL_TIME_MAX).await {
         Ok(stock) => Ok(stock.products.iter().all(|product| product.received == 0)),
         // An operator has suspended the site, or limited its terminals.
         Err(ReadError::Rejected(_) | ReadError::Session(SessionError::Rejected(_))) => Ok(false),

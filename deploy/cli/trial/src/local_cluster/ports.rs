@@ -9,13 +9,10 @@ use super::layout::{Layout, ProcessId};
 /// # Errors
 /// A port is in use. The message names it and the process that needs it.
 pub(crate) fn all_free(layout: &Layout) -> Result<(), Failure> {
-    let port = |who| (layout.port(who), who);
-    let public = |who| (layout.public_port(who), who);
-    let tills = |who| (layout.tills_port(who), who);
-    let gateways = layout.gateways().map(port);
-    let gateways = gateways.chain(layout.gateways().map(public));
-    let gateways = gateways.chain(layout.gateways().map(tills));
-    for (port, who) in gateways.chain(layout.nodes().map(port)) {
+    let kinds = [Layout::port, Layout::public_port, Layout::tills_port].into_iter();
+    let gateways =
+        kinds.flat_map(|port| layout.gateways().map(move |who| (port(layout, who), who)));
+    for (port, who) in gateways.chain(layout.nodes().map(|who| (layout.port(who), who))) {
         if let Err(error) = TcpListener::bind((Ipv4Addr::LOCALHOST, port)) {
             let name = who.name();
             let what = match error.kind() {

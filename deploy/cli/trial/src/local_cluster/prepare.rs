@@ -244,7 +244,7 @@ mod tests {
         assert!(!gateway.value.purchases_in_full && gateway.value.paper_sales_per_day.is_none());
         // A gateway with the secrets serves the public only if its role says so.
         gateway.value.role = None;
-        assert!(gateway.to_config(None).unwrap().public.is_none());
+        assert!(gateway.to_config(None).is_err());
         let context = context_file::load(&layout.context_file()).unwrap();
         context.terminal().unwrap();
         context.operator().unwrap();

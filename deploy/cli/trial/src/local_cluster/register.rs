@@ -8,13 +8,10 @@ use jiff::Timestamp;
 use quorate_client::{AdminClient, Operator};
 use quorate_common::exit::Failure;
 use quorate_proto::{
-    admin::{ImportRegisterRequest, IssueCardsRequest},
-    limits::RETENTION_MS,
-    program::Program,
-    register::Entitlement,
+    admin::IssueCardsRequest, limits::RETENTION_MS, program::Program, register::Entitlement,
 };
 use quorate_setup::card_files::CardFiles;
-use quorate_workload::{Holder, import_rows};
+use quorate_workload::{Holder, import_holders};
 
 use super::{
     checklist::Checklist, directory::cannot_write, invented::sites::table, layout::Layout,
@@ -89,15 +86,9 @@ async fn import(
 ) -> Result<(), Failure> {
     // A row holds from its date on, so every slip that is still in time finds it. A file that a user imports is newer.
     let dated = Timestamp::from_millisecond(now_ms - RETENTION_MS).unwrap_or_default();
-    let row = |(holder, line): (&Holder, u64)| holder.to_row(line);
-    let request = ImportRegisterRequest {
-        program: program.id().to_string(),
-        dated: program.zone().to_datetime(dated).date().to_string(),
-        dry_run: false,
-        rows: holders.iter().zip(2..).map(row).collect(),
-    };
-    let imported = import_rows(request, operator, CALL_TIME_MAX).await;
-    imported.map(drop).map_err(crate::load::not_enrolled)
+    let dated = program.zone().to_datetime(dated).date().to_string();
+    let imported = import_holders(program.id(), &dated, holders, operator, CALL_TIME_MAX).await;
+    imported.map_err(crate::load::not_enrolled)
 }
 
 /// A file as `quorate admin register import` takes it.

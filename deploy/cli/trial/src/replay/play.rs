@@ -3,20 +3,17 @@
 //! Invariants: no act is early; the act that changes a level waits for all earlier sales. A site that falls behind is late,
 //! which the comparison reports.
 
-use std::{collections::BTreeMap, sync::Mutex, time::Duration};
+use std::{cell::RefCell, collections::BTreeMap, time::Duration};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, future::try_join_all, stream};
 use indicatif::ProgressBar;
 use jiff::{civil::DateTime, tz::TimeZone};
-use quorate_client::{NationalId, SaleRequest, StockClient, Terminal, new_request_id};
+use quorate_client::{NationalId, SaleRequest, StockQuantity, Terminal, new_request_id};
 use quorate_common::{exit::Failure, ui::time::Span};
 use quorate_link::Env;
 use quorate_proto::{
     ids::{ProgramId, SiteCode},
-    v1::{
-        AdjustStockRequest, AdjustmentReason, GetStockRequest, ReceiveStockRequest,
-        ResumeSalesRequest, StopSalesRequest, Verdict,
-    },
+    v1::{AdjustmentReason, Verdict},
 };
 
 use super::{
@@ -38,7 +35,7 @@ pub(super) struct Player {
     pub(super) clock: ClusterClock,
     pub(super) zone: TimeZone,
     pub(super) program: ProgramId,
-    pub(super) buyers: Mutex<Buyers>,
+    pub(super) buyers: RefCell<Buyers>,
     /// Monotonic time at which the replay started.
     pub(super) began: Duration,
     /// For one call, retries included.
@@ -64,10 +61,7 @@ impl Player {
         steps: &[Step],
         progress: &ProgressBar,
     ) -> Result<(), Failure> {
-        let terminal = self
-            .terminals
-            .get(&site)
-            .expect("every site of the plan has a terminal");
+        let terminal = &self.terminals[&site];
         let mut on_hand = 0;
         for step in steps {
             stream::iter(&step.buyers)
@@ -97,14 +91,8 @@ impl Player {
     async fn await_on_hand(&self, terminal: &Terminal, on_hand: i64) -> Result<(), Failure> {
         let give_up = self.env.monotonic() + STOCK_TIME_MAX;
         while self.env.monotonic() < give_up {
-            let method = StockClient::get_stock;
-            let stock = terminal.read(GetStockRequest {}, method, self.time_limit);
-            let stock = stock.await?;
-            if stock
-                .products
-                .iter()
-                .any(|product| product.on_hand == on_hand)
-            {
+            let stocks = terminal.stock(self.time_limit).await?.products;
+            if stocks.iter().any(|stock| stock.on_hand == on_hand) {
                 break;
             }
             self.env.sleep(STOCK_POLL_INTERVAL).await;
@@ -127,55 +115,25 @@ impl Player {
 
     async fn act(&self, terminal: &Terminal, act: Act, at: DateTime) -> Result<(), Failure> {
         let (id, limit) = (new_request_id(&self.env), self.time_limit);
-        let request_id = id.to_string();
+        let product = terminal.product(limit).await?;
         let changed = match act {
             Act::Sell => return self.sell(terminal, at).await,
-            Act::Receive(quantity) => {
-                let request = ReceiveStockRequest {
-                    request_id,
-                    quantity,
-                    ..ReceiveStockRequest::default()
-                };
-                let method = StockClient::receive_stock;
-                terminal.write(id, request, method, limit).await
-            }
+            Act::Receive(units) => terminal.receive_stock(id, product, units, limit).await,
             Act::Miss(units) => {
-                let request = AdjustStockRequest {
-                    request_id,
-                    delta: -i32::try_from(units).expect("a delivery is small"),
-                    reason: AdjustmentReason::Counted.into(),
-                    ..AdjustStockRequest::default()
-                };
-                let method = StockClient::adjust_stock;
-                terminal.write(id, request, method, limit).await
+                let (delta, reason) = (-StockQuantity::from(units), AdjustmentReason::Counted);
+                terminal
+                    .adjust_stock(id, product, delta, reason, "", limit)
+                    .await
             }
-            Act::Stop => {
-                let request = StopSalesRequest {
-                    request_id,
-                    ..StopSalesRequest::default()
-                };
-                let method = StockClient::stop_sales;
-                terminal.write(id, request, method, limit).await
-            }
-            Act::Resume => {
-                let request = ResumeSalesRequest {
-                    request_id,
-                    ..ResumeSalesRequest::default()
-                };
-                let method = StockClient::resume_sales;
-                terminal.write(id, request, method, limit).await
-            }
+            Act::Stop => terminal.stop_sales(id, product, limit).await,
+            Act::Resume => terminal.resume_sales(id, product, limit).await,
         };
         changed?;
         Ok(())
     }
 
     async fn sell(&self, terminal: &Terminal, at: DateTime) -> Result<(), Failure> {
-        let buyer = self
-            .buyers
-            .lock()
-            .expect("choosing a buyer does not panic")
-            .buyer(at.date());
+        let buyer = self.buyers.borrow_mut().buyer(at.date());
         let buyer = NationalId::new(NationalId::KR_RRN, buyer);
         let sale = SaleRequest::new(buyer, self.program, UNITS_A_BUYER);
         let request_id = new_request_id(&self.env);

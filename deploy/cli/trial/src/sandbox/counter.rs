@@ -35,20 +35,17 @@ impl<Error: Into<Failure>> From<Error> for Stop {
 impl Counter {
     /// Without a command, a person is asked. `log` gets the command's stderr.
     pub(super) fn new(
-        command: Vec<OsString>,
+        command: &[OsString],
         context: PathBuf,
         log: PathBuf,
         env: &Env,
     ) -> Result<Self, Failure> {
         let context = std::path::absolute(&context).unwrap_or(context);
-        let mut words = command.into_iter();
-        Ok(match words.next() {
-            Some(program) => {
-                let command = TerminalCommand::new(program, words.collect(), context, log, env);
-                Self::Command(Box::new(command))
-            }
-            None => Self::Person(Person::new(context)?),
-        })
+        if command.is_empty() {
+            return Person::new(context).map(Self::Person);
+        }
+        let command = TerminalCommand::new(command, &context, log, env);
+        Ok(Self::Command(Box::new(command)))
     }
 
     pub(super) async fn serve(&mut self, id: &str, wish: Wish) -> Result<Served, Stop> {

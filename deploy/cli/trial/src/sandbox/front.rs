@@ -1,16 +1,16 @@
 //! What the terminal takes for two gateways: two addresses on loopback, with the gateway's certificate, that can be closed and
 //! opened again. [`relay`] passes their calls on to the one real gateway.
 
-mod json;
 mod raw;
 mod relay;
 
 use std::{
+    convert::Infallible,
     net::{Ipv4Addr, SocketAddr},
     sync::Arc,
 };
 
-use futures_util::TryStreamExt as _;
+use futures_util::{FutureExt as _, TryStreamExt as _};
 use parking_lot::{Mutex, MutexGuard};
 use quorate_common::{exit::Failure, keys};
 use quorate_link::{
@@ -20,13 +20,13 @@ use quorate_link::{
 use quorate_setup::config::{self, gateway::GatewayFile};
 use tokio::net::TcpListener;
 use tonic::transport::{Channel, Server, server::Connected as _};
+use tower::service_fn;
 
 use super::{faults::Faults, limits, transcript::Transcript};
 use crate::local_cluster::{
     layout::{Layout, ProcessId},
     prepare::SEALING_KEYS_FILE,
 };
-use json::WithJson;
 use relay::Relay;
 
 /// Addresses of the front: one to lose, and one to fail over to.
@@ -135,10 +135,9 @@ impl Front {
         let accepted = connections.clone();
         let incoming = self.0.tls.clone().incoming(socket);
         let incoming = incoming.inspect_ok(move |it| accepted.lock().push(it.connect_info()));
-        let relay = WithJson(Relay {
-            front: self.clone(),
-            gateway,
-        });
+        let front = self.clone();
+        let relay = Relay { front, gateway };
+        let relay = service_fn(move |request| relay.serve(request).map(Ok::<_, Infallible>));
         let server = self.0.env.spawn("sandbox-front", async move {
             let server = Server::builder().accept_http1(true);
             if let Err(error) = server.serve_with_incoming(relay, incoming).await {

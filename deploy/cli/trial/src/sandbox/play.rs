@@ -1,8 +1,7 @@
 //! Plays the scenes: sends customers to the counter, arms their faults, and reads the ledger at the end.
 
 use quorate_client::{
-    AdminClient, NationalId, ReadError, SaleRequest, StockClient, Terminal, TerminalIdentity,
-    new_request_id,
+    AdminClient, NationalId, ReadError, SaleRequest, Terminal, TerminalIdentity, new_request_id,
 };
 use quorate_common::{context::CliContext, exit::Failure};
 use quorate_proto::{
@@ -11,7 +10,6 @@ use quorate_proto::{
     },
     ids::SiteCode,
     status::ErrorReason,
-    v1::{CitizenId, GetStockRequest},
 };
 use quorate_workload::people::Population;
 
@@ -295,11 +293,7 @@ impl Play {
             .await?;
         let give_up = env.monotonic() + limits::CALL_TIME_MAX;
         while env.monotonic() < give_up {
-            let method = StockClient::get_stock;
-            match device
-                .read(GetStockRequest {}, method, limits::CALL_TIME_MAX)
-                .await
-            {
+            match device.stock(limits::CALL_TIME_MAX).await {
                 Ok(_) => env.sleep(limits::POLL_INTERVAL).await,
                 Err(ReadError::Rejected(it)) if it.reason == Some(ErrorReason::DeviceRevoked) => {
                     return Ok(());
@@ -314,10 +308,7 @@ impl Play {
 
     async fn units_recorded(&self, visit: &Visit) -> Result<u32, Failure> {
         let request = ListCitizenSalesRequest {
-            citizen: Some(CitizenId {
-                scheme: NationalId::KR_RRN.to_owned(),
-                number: visit.id.clone(),
-            }),
+            citizen: Some(NationalId::new(NationalId::KR_RRN, &visit.id).to_message()),
             program: self.cluster.program(None)?.to_string(),
         };
         let (operator, method) = (self.cluster.operator()?, AdminClient::list_citizen_sales);

@@ -2,17 +2,18 @@
 //!
 //! Invariant: no row that an operator has set is replaced, because invented rows have an earlier date than any real file.
 
-use std::{ops::Range, time::Duration};
+use std::{borrow::Borrow, ops::Range, time::Duration};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, future::BoxFuture, stream};
 use quorate_client::{AdminClient, AdminError, Operator};
 use quorate_proto::{
-    admin::{self, FileRow, ImportedRow, IssueCardsRequest, IssueVouchersRequest},
+    admin::{FileRow, IssueCardsRequest, IssueVouchersRequest},
+    ids::ProgramId,
     v1::CitizenId,
 };
 
 use crate::{
-    Holder, Holders, OperatorCalls,
+    Holder, Holders,
     ids::Ids,
     imports::{File, Importer},
 };
@@ -35,6 +36,14 @@ pub enum EnrolError {
     /// A gateway has refused an ID or a row.
     #[error("an invented holder is refused: {0}")]
     Refused(String),
+    /// The import with this number awaits approval.
+    #[error(
+        "import {0} awaits a second operator, and an import of invented holders would take its place"
+    )]
+    ImportWaits(u32),
+    /// The cluster demands a second operator for every import.
+    #[error("invented holders cannot be imported while imports need a second operator")]
+    NeedsApproval,
 }
 
 impl Holders {
@@ -47,7 +56,6 @@ impl Holders {
         &'a self,
         holders: Range<u64>,
         operator: &'a Operator,
-        calls: OperatorCalls,
         time_limit: Duration,
         progress: &'a (dyn Fn(u64) + Sync),
     ) -> BoxFuture<'a, Result<Vec<u64>, EnrolError>> {
@@ -63,7 +71,7 @@ impl Holders {
                 let batch = first..end.min(first + BATCH_HOLDERS);
                 self.issue_vouchers(batch.clone(), operator, time_limit)
                     .await?;
-                let known = self.import(batch.clone(), importer, calls).await?;
+                let known = self.import(batch.clone(), importer).await?;
                 self.issue_cards(batch.clone(), operator, time_limit)
                     .await?;
                 progress(batch.end - first);
@@ -102,26 +110,12 @@ impl Holders {
         &self,
         holders: Range<u64>,
         importer: Importer<'_>,
-        calls: OperatorCalls,
     ) -> Result<Vec<u64>, EnrolError> {
         let mut known = Vec::new();
         let mut parts = Vec::from_iter(self.have_rows().then_some(holders));
         while let Some(part) = parts.pop() {
-            let row = |(holder, line): (Holder, u64)| FileRow {
-                line,
-                citizen: Some(holder.to_message()),
-                values: Some((&holder.entitlement).into()),
-            };
-            let file = File {
-                dated: DATED.to_owned(),
-                rows: part
-                    .clone()
-                    .map(|it| self.get(it))
-                    .zip(1..)
-                    .map(row)
-                    .collect(),
-            };
-            let outdated = importer.import(file, calls).await?;
+            let file = file(DATED, part.clone().map(|holder| self.get(holder)));
+            let outdated = importer.import(file).await?;
             if outdated == part.end - part.start {
                 known.extend(part);
             } else if outdated > 0 {
@@ -172,18 +166,36 @@ impl Holder {
             number: self.id.clone(),
         }
     }
+}
 
-    /// Their row as this line of an import.
-    #[must_use]
-    pub fn to_row(&self, line: u64) -> ImportedRow {
-        ImportedRow {
-            line,
-            citizen: Some(self.to_message()),
-            entitlement: Some(admin::Entitlement {
-                class: self.entitlement.class.to_string(),
-                members: self.entitlement.members.into(),
-                ..admin::Entitlement::default()
-            }),
-        }
+/// Imports the rows of these holders as one file of this day, such as `2026-05-14`.
+///
+/// # Errors
+/// See [`EnrolError`].
+pub async fn import_holders(
+    program: ProgramId,
+    dated: &str,
+    holders: &[Holder],
+    operator: &Operator,
+    time_limit: Duration,
+) -> Result<(), EnrolError> {
+    let importer = Importer {
+        operator,
+        program,
+        time_limit,
+    };
+    importer.import(file(dated, holders)).await.map(drop)
+}
+
+fn file(dated: &str, holders: impl IntoIterator<Item = impl Borrow<Holder>>) -> File {
+    let rows = holders.into_iter().zip(1..).map(|(holder, line)| FileRow {
+        line,
+        citizen: Some(holder.borrow().to_message()),
+        values: Some((&holder.borrow().entitlement).into()),
+        additions: None,
+    });
+    File {
+        dated: dated.to_owned(),
+        rows: rows.collect(),
     }
 }

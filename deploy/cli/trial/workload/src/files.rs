@@ -5,10 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use quorate_check::extended::history::Call;
 use quorate_proto::{ids::RequestId, limits::DAY_MS};
 
-use crate::{Kind, Menu, OperatorCalls, Request, prng::Prng};
+use crate::{Kind, Menu, Request, history::Call, prng::Prng};
 
 /// Files are dated after the rows of an enrolment, and before any slip or correction: from this day of 1970 on, for 18 years.
 const FIRST_DAY: u64 = 10;
@@ -54,7 +53,7 @@ impl Files {
             return None;
         }
         // The first one is undone, so that even a short run has an undo.
-        if menu.operator_calls == OperatorCalls::Current && (self.count == 0 || prng.one_in(3)) {
+        if self.count == 0 || prng.one_in(3) {
             self.to_undo = Some((request, holders.clone()));
         }
         // Files arrive in any order of their dates.
@@ -63,20 +62,10 @@ impl Files {
         let dated_ms = day.cast_signed() * DAY_MS;
         self.count += 1;
         self.next_ms = now_ms + menu.import_interval_ms;
-        let row = || {
-            let row = menu.row(prng);
-            match menu.operator_calls {
-                OperatorCalls::Current => Call::Import {
-                    request,
-                    row,
-                    dated_ms,
-                },
-                OperatorCalls::Earlier => Call::Register {
-                    request,
-                    row,
-                    dated_ms: Some(dated_ms),
-                },
-            }
+        let row = || Call::Import {
+            request,
+            row: menu.row(prng),
+            dated_ms,
         };
         Some((Kind::Import, self.begin(holders, row)))
     }

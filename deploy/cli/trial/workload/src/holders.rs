@@ -18,6 +18,7 @@ use quorate_proto::{
 };
 
 use crate::{
+    history::answers::Answers,
     ids::Ids,
     prng::{Prng, hash},
     rations::{self, Goods, Ration},
@@ -59,6 +60,8 @@ pub struct Sale {
     pub order: Order,
     /// The serial of the card that is shown.
     pub(crate) card: Option<u32>,
+    /// Reads the answers to it.
+    pub(crate) answers: Answers,
 }
 
 /// What gateways have made, by the index of its holder.
@@ -180,6 +183,7 @@ impl Holders {
                 is_lowered: false,
                 order,
                 card: None,
+                answers: self.answers(),
             };
         }
         let number = self.number(holder);
@@ -197,6 +201,7 @@ impl Holders {
             is_lowered,
             order: Order::new(shown, program, vec![line]),
             card,
+            answers: self.answers(),
         }
     }
 

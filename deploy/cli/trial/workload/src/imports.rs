@@ -1,4 +1,4 @@
-//! Imports a file of one batch into a register, with or without a number, and undoes it.
+//! Imports a file of one batch into a register, and undoes it.
 
 use std::{
     collections::HashMap,
@@ -6,22 +6,29 @@ use std::{
     time::Duration,
 };
 
-use quorate_check::extended::{
-    answers,
-    history::{Outcome, Reply},
-};
 use quorate_client::{AdminClient, AdminError, Operator, RequestId};
 use quorate_proto::{
     admin::{
-        BeginImportRequest, EffectKind, FileRow, ImportRegisterRequest, ImportRowsRequest,
-        ImportState, ImportedRow, RefusedRow, UndoImportRequest,
+        BeginImportRequest, EffectKind, FileRow, ImportRowsRequest, ImportState,
+        ListImportsRequest, UndoImportRequest,
     },
     ids::ProgramId,
     register::BatchDigest,
 };
 use tokio::sync::mpsc;
 
-use crate::{EnrolError, OperatorCalls, requests::IMPORTED_TWICE, send::REASON};
+use crate::{
+    EnrolError,
+    history::{Outcome, Reply, answers},
+    requests::IMPORTED_TWICE,
+};
+
+/// The reason and the case number that the audit log gets.
+pub(crate) const REASON: &str = "workload";
+
+/// The dialect of invented files, which passes nothing on to later files. An import without a dialect would count as that of an
+/// earlier release, after which `admin register import` accepts one file without asking about its unread columns.
+const DIALECT: &str = "# invented holders\n";
 
 /// The numbers that a cluster has given to the imports of a run, by their ids in its history.
 #[derive(Default)]
@@ -54,18 +61,29 @@ pub(crate) struct Importer<'a> {
 
 impl Importer<'_> {
     /// Returns how many holders keep another row of a later date.
-    pub(crate) async fn import(self, file: File, calls: OperatorCalls) -> Result<u64, EnrolError> {
-        match calls {
-            OperatorCalls::Current => self.write(self.begin(&file).await?, file).await,
-            OperatorCalls::Earlier => {
-                import_rows(
-                    file.unnumbered(self.program),
-                    self.operator,
-                    self.time_limit,
-                )
-                .await
-            }
+    pub(crate) async fn import(self, file: File) -> Result<u64, EnrolError> {
+        self.ensure_no_approval().await?;
+        self.write(self.begin(&file).await?, file).await
+    }
+
+    /// Only the last import of a register can be approved, so a new import would take the place of one that waits.
+    async fn ensure_no_approval(self) -> Result<(), EnrolError> {
+        let request = ListImportsRequest {
+            program: self.program.to_string(),
+            limit: 1,
+            ..ListImportsRequest::default()
+        };
+        let method = AdminClient::list_imports;
+        let listed = self.operator.call(request, method, self.time_limit).await?;
+        if let Some(last) = listed.imports.first()
+            && last.state() == ImportState::AwaitsApproval
+        {
+            return Err(EnrolError::ImportWaits(last.number));
         }
+        if listed.guards.is_some_and(|guards| guards.approval_required) {
+            return Err(EnrolError::NeedsApproval);
+        }
+        Ok(())
     }
 
     /// Makes one attempt at a numbered import. All attempts write under one number, so that an undo finds all rows.
@@ -104,8 +122,7 @@ impl Importer<'_> {
             was_closed: false,
         } = numbers.of(id)
         else {
-            let cause = IMPORTED_TWICE.to_owned();
-            return Ok(Reply::NotDone { cause });
+            return Ok(Reply::not_done(IMPORTED_TWICE));
         };
         let request = UndoImportRequest {
             program: self.program.to_string(),
@@ -138,6 +155,7 @@ impl Importer<'_> {
             file_name: REASON.to_owned(),
             file_sha256: digest.map(|byte| format!("{byte:02x}")).concat(),
             batch_digests: vec![digest.to_vec().into()],
+            dialect: DIALECT.to_owned(),
             ..BeginImportRequest::default()
         };
         let begun = self
@@ -171,43 +189,9 @@ impl Importer<'_> {
                 refused.extend(response.refused);
             });
         imported.await.map_err(|error| error.source)?;
-        unless_refused(outdated, refused)
-    }
-}
-
-/// Imports the rows of one request without a number, as every cluster with a register can. Returns how many of their holders keep
-/// another row of a later date.
-///
-/// # Errors
-/// See [`EnrolError`].
-pub async fn import_rows(
-    request: ImportRegisterRequest,
-    operator: &Operator,
-    time_limit: Duration,
-) -> Result<u64, EnrolError> {
-    let (_, no_more) = mpsc::channel(1);
-    let (mut refused, mut outdated) = (Vec::new(), 0);
-    let imported = operator.import_register(request, no_more, time_limit, |response| {
-        outdated += u64::from(response.outdated);
-        refused.extend(response.refused);
-    });
-    imported.await.map_err(|error| error.source)?;
-    unless_refused(outdated, refused)
-}
-
-impl File {
-    fn unnumbered(self, program: ProgramId) -> ImportRegisterRequest {
-        let row = |row: FileRow| ImportedRow {
-            line: row.line,
-            citizen: row.citizen,
-            entitlement: row.values.as_ref().map(Into::into),
-        };
-        ImportRegisterRequest {
-            program: program.to_string(),
-            dated: self.dated,
-            dry_run: false,
-            rows: self.rows.into_iter().map(row).collect(),
-        }
+        refused
+            .pop()
+            .map_or(Ok(outdated), |row| Err(EnrolError::Refused(row.message)))
     }
 }
 
@@ -219,12 +203,6 @@ impl ImportNumbers {
     fn lock(&self) -> MutexGuard<'_, HashMap<RequestId, Numbered>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
-}
-
-fn unless_refused(outdated: u64, mut refused: Vec<RefusedRow>) -> Result<u64, EnrolError> {
-    refused
-        .pop()
-        .map_or(Ok(outdated), |row| Err(EnrolError::Refused(row.message)))
 }
 
 /// Whether the import is in no state for the step. The gateway then blames its number.

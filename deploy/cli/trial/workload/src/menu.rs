@@ -1,7 +1,6 @@
 //! What a mix of requests may contain: products, quantities, classes, cards and exceptions.
 
 use jiff::civil::Date;
-use quorate_check::extended::{Decimal, history::Row};
 use quorate_proto::{
     ids::ClassId,
     limits::{DAY_MS, LINES_MAX},
@@ -9,7 +8,14 @@ use quorate_proto::{
     quantity::Amount,
 };
 
-use crate::{Holders, holders::local_date, model::decimal, prng::Prng, rations::fitting};
+use crate::{
+    Holders,
+    history::{Decimal, Row},
+    holders::local_date,
+    model::decimal,
+    prng::Prng,
+    rations::fitting,
+};
 
 /// In an outage, all clients would otherwise turn to the last few sales, and leave more unknown outcomes than the checker can search.
 const FOLLOW_UPS_MAX: u32 = 12;
@@ -32,8 +38,6 @@ pub struct Menu {
     pub classes: Vec<String>,
     /// Days on which a row may end; one or more.
     pub last_days: Vec<Date>,
-    /// Which calls operators make.
-    pub operator_calls: OperatorCalls,
     /// The least time between the starts of two imports, milliseconds.
     pub import_interval_ms: i64,
     /// Days by which a slip may be late; one or more.
@@ -61,15 +65,6 @@ pub struct Offer {
     pub on_slip: u64,
 }
 
-/// The calls with which operators change what a holder gets.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum OperatorCalls {
-    /// Those of our commands: numbered imports and their undo, dated corrections, holds and grants. They need cluster version 6.
-    Current,
-    /// Those of release 0.3.0: imports without a number, and corrections without a date.
-    Earlier,
-}
-
 /// Which cards are shown.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Cards {
@@ -87,13 +82,7 @@ impl Menu {
 
     /// Requests of which a few use up a typical ration. `None`: the program takes no lines, or has no rule at `now_ms`.
     #[must_use]
-    pub fn of(
-        holders: &Holders,
-        operator_calls: OperatorCalls,
-        sites: u64,
-        hot_holders: u64,
-        now_ms: i64,
-    ) -> Option<Self> {
+    pub fn of(holders: &Holders, sites: u64, hot_holders: u64, now_ms: i64) -> Option<Self> {
         let program = holders.program();
         let rule = program.rule_at(now_ms).filter(|_| program.takes_lines())?;
         // For each product that anybody gets: the ration of the middle class, and the steps of the largest sale.
@@ -134,7 +123,6 @@ impl Menu {
                 .map(|it| it.to_string())
                 .collect(),
             last_days: vec![today.yesterday().ok()?, today],
-            operator_calls,
             import_interval_ms: IMPORT_INTERVAL_MS,
             slip_ages_days: Self::SLIP_AGES_DAYS
                 .into_iter()

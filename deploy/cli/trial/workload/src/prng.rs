@@ -1,26 +1,25 @@
-//! Seeded random numbers: SplitMix64.
-//!
-//! Implemented here, so that a seed gives the same numbers after any upgrade of a dependency.
+//! Seeded random numbers. They come from SplitMix64, a fixed algorithm, so a seed gives the same numbers after any upgrade.
 
 use std::time::Duration;
+
+use rand_xoshiro::{
+    SplitMix64,
+    rand_core::{Rng as _, SeedableRng as _},
+};
 
 /// The fractional part of the golden ratio, in 64 bits.
 pub(crate) const GOLDEN_SECTION: u64 = 0x9e37_79b9_7f4a_7c15;
 
 /// A stream of random numbers, fixed by its seed.
 #[derive(Clone, Debug)]
-pub struct Prng {
-    state: u64,
-}
+pub struct Prng(SplitMix64);
 
 impl Prng {
     /// The stream of a seed.
     #[must_use]
     pub fn new(seed: u64) -> Self {
-        let mut prng = Self { state: seed };
-        // Without this, neighbouring seeds would have related first numbers.
-        prng.state = prng.u64();
-        prng
+        // Without the hash, neighbouring seeds would have related first numbers.
+        Self(SplitMix64::seed_from_u64(hash(seed)))
     }
 
     /// Creates an independent stream, so that drawing from it does not influence this one. Each call returns another
@@ -35,8 +34,7 @@ impl Prng {
 
     /// A uniform number.
     pub fn u64(&mut self) -> u64 {
-        self.state = self.state.wrapping_add(GOLDEN_SECTION);
-        mix(self.state)
+        self.0.next_u64()
     }
 
     /// A number in `[0, end)`; 0 if `end` is 0. The bias is below one in a billion for the sizes used here.
@@ -117,14 +115,13 @@ impl Prng {
 
 /// As [`mix`], which would leave 0 as it is.
 pub(crate) fn hash(value: u64) -> u64 {
-    mix(value.wrapping_add(GOLDEN_SECTION))
+    SplitMix64::seed_from_u64(value).next_u64()
 }
 
 /// Spreads every bit of the input over the output.
 pub fn mix(value: u64) -> u64 {
-    let value = (value ^ (value >> 30)).wrapping_mul(0xbf58_476d_1ce4_e5b9);
-    let value = (value ^ (value >> 27)).wrapping_mul(0x94d0_49bb_1331_11eb);
-    value ^ (value >> 31)
+    // The generator adds this constant to its state before it mixes.
+    hash(value.wrapping_sub(GOLDEN_SECTION))
 }
 
 #[cfg(test)]

@@ -1,22 +1,16 @@
-//! Turns checks, sales and lists into the records of a history, in the format of their program.
+//! Turns checks, sales and lists into the records of a history.
 
-use quorate_check::{
-    AnyHistory, AnyRecord,
-    extended::{
-        answers,
-        history::{Call, Enrolled, Fact, Order, Record, Reply, Row},
-    },
-    facts, history as plain,
-};
 use quorate_client::{ReadError, RequestId, WriteError, v1};
 
-use crate::{Holders, Sale, model};
+use crate::{
+    Holders, Sale,
+    history::{Call, Enrolled, Fact, History, Order, Record, Reply, Row, answers::Answers},
+    model,
+};
 
 /// Who has made a call, and when.
 #[derive(Clone, Copy, Debug)]
 pub struct Caller {
-    /// Calls of one client do not overlap.
-    pub client: u32,
     /// The index of its site.
     pub site: u64,
     /// When the call started, on the clock of the history.
@@ -28,43 +22,27 @@ pub struct Caller {
 impl Holders {
     /// A history of their program, without calls.
     #[must_use]
-    pub fn history(&self) -> AnyHistory {
-        model::empty_history(self.program())
+    pub fn history(&self) -> History {
+        History::new(model::program(self.program()))
     }
 
     /// Adds what the checker must know about these holders: their first rows, and what rules read from their IDs.
-    pub fn describe(&self, holders: impl IntoIterator<Item = u64>, history: &mut AnyHistory) {
-        let holders = holders.into_iter().map(|index| (index, self.get(index)));
-        match history {
-            AnyHistory::Plain(history) => {
-                if history
-                    .rules
-                    .rules
-                    .iter()
-                    .any(|rule| !rule.birth_year_limits.is_empty())
-                {
-                    history.facts.extend(holders.filter_map(|(citizen, it)| {
-                        it.claims
-                            .birth_year
-                            .map(|year| facts::Fact::Born { citizen, year })
-                    }));
-                }
-            }
-            AnyHistory::Extended(history) => history.facts.extend(holders.map(|(holder, it)| {
-                let row = Row {
-                    class: it.entitlement.class.to_string(),
-                    members: it.entitlement.members,
-                    until: None,
-                    then: None,
-                };
-                Fact::Enrolled(Enrolled {
-                    holder,
-                    row: self.have_rows().then_some(row),
-                    born: it.claims.birth_year,
-                    id_digit: it.claims.id_digit,
-                })
-            })),
-        }
+    pub fn describe(&self, holders: impl IntoIterator<Item = u64>, history: &mut History) {
+        history.facts.extend(holders.into_iter().map(|index| {
+            let holder = self.get(index);
+            let row = self.have_rows().then(|| Row {
+                class: holder.entitlement.class.to_string(),
+                members: holder.entitlement.members,
+                until: None,
+                then: None,
+            });
+            Fact::Enrolled(Enrolled {
+                holder: index,
+                row,
+                born: holder.claims.birth_year,
+                id_digit: holder.claims.id_digit,
+            })
+        }));
     }
 
     /// The record of a list of a holder's sales.
@@ -74,11 +52,14 @@ impl Holders {
         by: Caller,
         holder: u64,
         answer: &Result<v1::ListSalesResponse, ReadError>,
-    ) -> AnyRecord {
-        if self.program().takes_lines() {
-            by.with_lines(holder, Call::List, answers::listed(answer))
-        } else {
-            by.plain(holder, plain::Call::List, plain::answers::listed(answer))
+    ) -> Record {
+        by.record(holder, Call::List, self.answers().listed(answer))
+    }
+
+    pub(crate) fn answers(&self) -> Answers {
+        let program = self.program();
+        Answers {
+            single_product: (!program.takes_lines()).then(|| program.first_product()),
         }
     }
 }
@@ -86,19 +67,10 @@ impl Holders {
 impl Sale {
     /// The record of a check.
     #[must_use]
-    pub fn checked(&self, by: Caller, answer: &Result<v1::Verdict, ReadError>) -> AnyRecord {
-        if self.order.is_plain() {
-            let call = plain::Call::Check {
-                quantity: self.goods.steps,
-            };
-            by.plain(self.holder, call, plain::answers::checked(answer))
-        } else {
-            by.with_lines(
-                self.holder,
-                Call::Check(self.ordered()),
-                answers::checked(answer),
-            )
-        }
+    pub fn checked(&self, by: Caller, answer: &Result<v1::Verdict, ReadError>) -> Record {
+        let order = self.ordered();
+        let reply = self.answers.checked(&order, answer);
+        by.record(self.holder, Call::Check(order), reply)
     }
 
     /// The record of an attempt to sell.
@@ -108,67 +80,29 @@ impl Sale {
         by: Caller,
         request: RequestId,
         answer: &Result<v1::RecordResponse, WriteError>,
-    ) -> AnyRecord {
-        if self.order.is_plain() {
-            let call = plain::Call::Sell {
-                request,
-                quantity: self.goods.steps,
-            };
-            by.plain(self.holder, call, plain::answers::recorded(answer))
-        } else {
-            let order = self.ordered();
-            by.with_lines(
-                self.holder,
-                Call::Sell { request, order },
-                answers::recorded(answer),
-            )
-        }
+    ) -> Record {
+        let order = self.ordered();
+        let reply = self.answers.recorded(&order, answer);
+        by.record(self.holder, Call::Sell { request, order }, reply)
     }
 
     fn ordered(&self) -> Order {
         Order {
-            lines: vec![(
-                self.goods.product.to_string(),
-                model::decimal(self.goods.amount()),
-            )],
             card: self.card,
-            ..Order::default()
+            ..Order::of(self.goods.product, model::decimal(self.goods.amount()))
         }
     }
 }
 
 impl Caller {
-    const fn plain(self, citizen: u64, call: plain::Call, reply: plain::Reply) -> AnyRecord {
-        let Self {
-            client,
-            start_us,
-            end_us,
-            ..
-        } = self;
-        AnyRecord::Plain(plain::Record {
-            client,
-            start_us,
-            end_us,
-            citizen,
-            call,
-            reply,
-        })
-    }
-
-    const fn with_lines(self, holder: u64, call: Call, reply: Reply) -> AnyRecord {
-        let Self {
-            site,
-            start_us,
-            end_us,
-            ..
-        } = self;
-        AnyRecord::Extended(Record {
-            site: Some(site),
-            start_us,
-            end_us,
+    const fn record(self, holder: u64, call: Call, reply: Reply) -> Record {
+        Record {
+            site: Some(self.site),
+            start_us: self.start_us,
+            end_us: self.end_us,
             holder,
             call,
             reply,
-        })
+        }
     }
 }

@@ -7,16 +7,12 @@ use std::{
     ops::Range,
 };
 
-use quorate_check::extended::{
-    Decimal,
-    answers::ID_TAKEN,
-    history::{Call, Line, Order, Outcome, Record, Reply, Row},
-};
 use quorate_proto::{ids::RequestId, limits::DAY_MS, program::CardUse};
 
 use crate::{
     files::Files,
-    menu::{Cards, Menu, OperatorCalls},
+    history::{Call, Decimal, Line, Order, Outcome, Record, Reply, Row, answers::ID_TAKEN},
+    menu::{Cards, Menu},
     prng::Prng,
 };
 
@@ -102,8 +98,6 @@ pub struct Requests {
     sold: Vec<(Request, Vec<Line>)>,
     /// The ids of all slips. One id has one content.
     slips: BTreeSet<RequestId>,
-    /// The repeat of a correction without a date would undo a later one, so each holder gets one of those at most.
-    corrected: BTreeSet<u64>,
     /// Of two concurrent blocks in a repaired cluster, one can stop the card that the other has issued. So each holder of issued cards
     /// gets one request at most.
     blocked: BTreeSet<u64>,
@@ -126,12 +120,7 @@ impl Request {
     #[must_use]
     pub const fn imported(&self) -> Option<(&Row, i64)> {
         match &self.call {
-            Call::Import { row, dated_ms, .. }
-            | Call::Register {
-                row,
-                dated_ms: Some(dated_ms),
-                ..
-            } => Some((row, *dated_ms)),
+            Call::Import { row, dated_ms, .. } => Some((row, *dated_ms)),
             _ => None,
         }
     }
@@ -174,7 +163,6 @@ impl Requests {
             answered: Vec::new(),
             sold: Vec::new(),
             slips: BTreeSet::new(),
-            corrected: BTreeSet::new(),
             blocked: BTreeSet::new(),
             count: 0,
             prng,
@@ -293,7 +281,6 @@ impl Requests {
     /// A request that refers to no earlier one.
     fn fresh(&mut self, request: RequestId, holder: u64, now_ms: i64) -> (Kind, Request) {
         let site = Some(self.prng.below(self.menu.sites));
-        let is_current = self.menu.operator_calls == OperatorCalls::Current;
         let has_register = !self.menu.classes.is_empty();
         let (kind, site, call) = match self.prng.below(100) {
             0..12 => {
@@ -301,7 +288,7 @@ impl Requests {
                 (Kind::Check, site, Call::Check(self.order(holder, or_less)))
             }
             12..18 => (Kind::List, None, Call::List),
-            18..23 if has_register && is_current => {
+            18..23 if has_register => {
                 let (row, decided_ms) = (self.menu.row(&mut self.prng), self.decided_ms(now_ms));
                 (
                     Kind::Register,
@@ -310,18 +297,6 @@ impl Requests {
                         request,
                         row,
                         decided_ms,
-                    },
-                )
-            }
-            18..23 if has_register && self.corrected.insert(holder) => {
-                let (row, dated_ms) = (self.menu.row(&mut self.prng), None);
-                (
-                    Kind::Register,
-                    None,
-                    Call::Register {
-                        request,
-                        row,
-                        dated_ms,
                     },
                 )
             }
@@ -354,16 +329,16 @@ impl Requests {
                     },
                 )
             }
-            40..45 if is_current => {
+            40..45 => {
                 // A line of `or_less` can be too large for a grant.
                 let is_large = self.prng.one_in(4);
                 let lines = self.order(holder, is_large).lines;
                 (Kind::Grant, None, Call::Grant { request, lines })
             }
-            45..47 if has_register && is_current => self.hold_or_release(request, holder, now_ms),
+            45..47 if has_register => self.hold_or_release(request, holder, now_ms),
             // Holds are short, so that most answers depend on the limits.
             80.. if self.held.contains(&holder) => self.hold_or_release(request, holder, now_ms),
-            40..69 => (
+            45..69 => (
                 Kind::Basket,
                 site,
                 Call::Sell {

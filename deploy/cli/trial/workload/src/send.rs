@@ -2,30 +2,24 @@
 
 use std::time::Duration;
 
-use quorate_check::extended::{
-    answers,
-    history::{self, Call, Line, Outcome, Reply, Row},
-};
 use quorate_client::{
-    AdminClient, Operator, Order, PaperSale, RecordedSale, RequestId, SaleLine, SealingKey,
-    SignedSlip, Terminal,
+    AdminClient, Operator, Order, PaperSale, RecordedSale, RequestId, SaleLine, SaleRequest,
+    SealingKey, SignedSlip, Terminal,
 };
 use quorate_proto::{
     admin::{
         BlockCardsRequest, CorrectRegisterRowRequest, CorrectSaleRequest, FileRow, GrantRequest,
-        RowValues, SetHoldRequest, SetRegisterRowRequest, SettleSaleRequest,
+        RowValues, SetHoldRequest, SettleSaleRequest,
     },
     time::timestamp,
 };
 
 use crate::{
-    EnrolError, Holders, ImportNumbers, OperatorCalls, Request,
+    EnrolError, Holders, ImportNumbers, Request,
+    history::{self, Call, Line, Outcome, Reply, Row, answers},
     holders::local_date,
-    imports::{File, Importer},
+    imports::{File, Importer, REASON},
 };
-
-/// The reason and the case number that the audit log gets.
-pub(crate) const REASON: &str = "workload";
 
 /// Everything that a call needs.
 pub struct Sender<'a> {
@@ -56,20 +50,25 @@ impl Sender<'_> {
             ..
         } = *self;
         let (holder, program) = (asked.holder, self.holders.program().id());
+        let read = self.holders.answers();
         let sold = |request_id| RecordedSale {
             citizen: self.holders.id(holder),
             program,
             request_id,
         };
         match &asked.call {
-            Call::Check(order) => answers::checked(
+            Call::Check(order) => read.checked(
+                order,
                 &terminal
                     .check_order(&self.order(holder, order), time_limit)
                     .await,
             ),
             Call::Sell { request, order } => {
-                let order = self.order(holder, order);
-                answers::recorded(&terminal.record_order(*request, &order, time_limit).await)
+                let sent = self.order(holder, order);
+                read.recorded(
+                    order,
+                    &terminal.record_order(*request, &sent, time_limit).await,
+                )
             }
             Call::Slip {
                 request,
@@ -93,28 +92,20 @@ impl Sender<'_> {
                 }
             }
             Call::Void { request, sale } => match asked.site {
-                Some(_) => {
-                    answers::voided(&terminal.void(*request, &sold(*sale), time_limit).await)
-                }
+                Some(_) => read.voided(&terminal.void(*request, &sold(*sale), time_limit).await),
                 None => self.correct(*request, &sold(*sale)).await,
             },
-            Call::Register {
-                row,
-                dated_ms: None,
-                ..
-            } => self.set_row(holder, row).await,
-            Call::Register { .. } | Call::Import { .. } | Call::Undo { .. } => {
+            Call::Import { .. } | Call::Undo { .. } => {
                 // An import waits for as long as its gateway is busy, and any failure can leave a part of it done.
-                let cause = match terminal
+                match terminal
                     .env()
                     .timeout(time_limit, self.import_or_undo(requests))
                     .await
                 {
-                    Ok(Ok(reply)) => return reply,
-                    Ok(Err(error)) => error.to_string(),
-                    Err(_elapsed) => format!("not finished after {time_limit:?}"),
-                };
-                Reply::Unknown { cause }
+                    Ok(Ok(reply)) => reply,
+                    Ok(Err(error)) => Reply::unknown(error),
+                    Err(_elapsed) => Reply::unknown(format!("not finished after {time_limit:?}")),
+                }
             }
             Call::Correct {
                 row, decided_ms, ..
@@ -126,7 +117,7 @@ impl Sender<'_> {
             } => self.set_hold(holder, *is_held, *decided_ms).await,
             Call::Grant { request, lines } => self.grant(*request, holder, lines).await,
             Call::Block { below_serial, .. } => self.replace_card(holder, *below_serial).await,
-            Call::List => answers::listed(
+            Call::List => read.listed(
                 &terminal
                     .list(&self.holders.id(holder), program, time_limit)
                     .await,
@@ -144,7 +135,17 @@ impl Sender<'_> {
             }
             None => self.holders.id(holder),
         };
-        let mut order = Order::new(shown, self.holders.program().id(), sale_lines(&asked.lines));
+        let program = self.holders.program();
+        if !program.takes_lines() {
+            let units = u32::try_from(asked.lines[0].1.0 / history::Decimal::ONE.0);
+            return SaleRequest::new(
+                shown,
+                program.id(),
+                units.expect("a quantity of the program"),
+            )
+            .into();
+        }
+        let mut order = Order::new(shown, program.id(), sale_lines(&asked.lines));
         order.or_less = asked.or_less;
         order.exception = asked
             .exception
@@ -172,11 +173,7 @@ impl Sender<'_> {
             env,
         ) {
             Ok(slip) => [slip],
-            Err(error) => {
-                return Reply::NotDone {
-                    cause: error.to_string(),
-                };
-            }
+            Err(error) => return Reply::not_done(error),
         };
         let mut answer = None;
         let answered = |_, received| answer = Some(received);
@@ -184,7 +181,7 @@ impl Sender<'_> {
             .terminal
             .hand_in(&slips, self.time_limit, answered)
             .await;
-        answers::handed_in(answer, ended)
+        self.holders.answers().handed_in(answer, ended)
     }
 
     async fn settle_as_operator(
@@ -220,7 +217,9 @@ impl Sender<'_> {
         let answer = self
             .operator
             .write(id, request, AdminClient::correct_sale, self.time_limit);
-        answers::voided(&answer.await.map(|it| it.result.unwrap_or_default()))
+        self.holders
+            .answers()
+            .voided(&answer.await.map(|it| it.result.unwrap_or_default()))
     }
 
     async fn grant(&self, id: RequestId, holder: u64, lines: &[Line]) -> Reply {
@@ -244,19 +243,13 @@ impl Sender<'_> {
             program: self.holders.program().id(),
             time_limit: self.time_limit,
         };
-        match requests[0].call {
-            Call::Undo { import, .. } => return importer.undo(import, self.imports).await,
-            Call::Import { request, .. } => {
-                importer
-                    .attempt(request, self.file(requests), self.imports)
-                    .await?
-            }
-            _ => {
-                importer
-                    .import(self.file(requests), OperatorCalls::Earlier)
-                    .await?
-            }
-        };
+        if let Call::Undo { import, .. } = requests[0].call {
+            return importer.undo(import, self.imports).await;
+        }
+        let import = requests[0].call.request().expect("an import has an id");
+        importer
+            .attempt(import, self.file(requests), self.imports)
+            .await?;
         Ok(answers::only(Outcome::Done))
     }
 
@@ -266,6 +259,7 @@ impl Sender<'_> {
             line,
             citizen: Some(self.holders.id(request.holder).to_message()),
             values: request.imported().map(|(row, _)| values(row)),
+            additions: None,
         };
         File {
             dated: local_date(self.holders.program(), dated_ms).to_string(),
@@ -280,6 +274,7 @@ impl Sender<'_> {
             values: Some(values(row)),
             reason: REASON.to_owned(),
             decided_at: Some(timestamp(decided_ms)),
+            additions: None,
         };
         let answer =
             self.operator
@@ -299,21 +294,6 @@ impl Sender<'_> {
             .operator
             .change(request, AdminClient::set_hold, self.time_limit);
         answers::changed(&answer.await)
-    }
-
-    async fn set_row(&self, holder: u64, row: &Row) -> Reply {
-        let request = SetRegisterRowRequest {
-            citizen: Some(self.holders.id(holder).to_message()),
-            program: self.holders.program().id().to_string(),
-            entitlement: Some((&values(row)).into()),
-            reason: REASON.to_owned(),
-        };
-        answers::changed(
-            &self
-                .operator
-                .change(request, AdminClient::set_register_row, self.time_limit)
-                .await,
-        )
     }
 
     /// Blocks the holder's cards, and issues a new one. Without that, the outcome counts as unknown, so that both are repeated.
@@ -338,9 +318,7 @@ impl Sender<'_> {
                 .issue_cards(holder..holder + 1, operator, time_limit)
                 .await
         {
-            return Reply::Unknown {
-                cause: error.to_string(),
-            };
+            return Reply::unknown(error);
         }
         answers::changed(&blocked)
     }

@@ -5,7 +5,7 @@
 
 use std::{collections::HashMap, sync::Arc};
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use quorate_proto::ids::{DeviceId, SiteCode};
 
 use crate::{auth::Session, limits};
@@ -29,7 +29,7 @@ impl Lists {
     /// A place for a list; `None` if there are too many.
     pub(super) fn open(self: &Arc<Self>, session: &Session) -> Option<ListPlace> {
         let device = (session.site.code, session.device);
-        let mut open = self.counts();
+        let mut open = self.open.lock();
         let own = open.get(&device).copied().unwrap_or(0);
         let all: usize = open.values().sum();
         if own >= limits::LISTS_PER_DEVICE_MAX || all >= limits::LISTS_MAX {
@@ -39,15 +39,11 @@ impl Lists {
         let lists = self.clone();
         Some(ListPlace { lists, device })
     }
-
-    fn counts(&self) -> MutexGuard<'_, HashMap<Device, usize>> {
-        self.open.lock()
-    }
 }
 
 impl Drop for ListPlace {
     fn drop(&mut self) {
-        let mut open = self.lists.counts();
+        let mut open = self.lists.open.lock();
         if let Some(own) = open.get_mut(&self.device) {
             *own -= 1;
             if *own == 0 {
@@ -96,6 +92,6 @@ mod tests {
         drop(unread);
         assert!(lists.open(&device(1)).is_some());
         drop(others);
-        assert!(lists.counts().is_empty());
+        assert!(lists.open.lock().is_empty());
     }
 }

@@ -19,7 +19,7 @@ use std::{
 use bytes::Bytes;
 use http::Response;
 use hyper::body::{Body as HttpBody, Frame, SizeHint};
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use quorate_link::{Env, PeerInfo, shares::Network};
 use quorate_proto::ids::{DeviceId, SiteCode};
 use tonic::{Status, body::Body};
@@ -104,7 +104,7 @@ impl OpenCalls {
         owner: Owner,
         peer: Option<PeerInfo>,
     ) -> Result<OpenCall, Status> {
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let own = state.by_owner.get(&owner).copied().unwrap_or(0);
         let all = state.calls.len();
         let is_shared_freely = all < limits::CALLS_SHARED_FREELY;
@@ -152,16 +152,12 @@ impl OpenCalls {
             return Vec::new();
         };
         let latest_ms = latest.as_millis() as u64;
-        let state = self.state();
+        let state = self.state.lock();
         let calls = state.calls.values();
         calls
             .filter(|call| call.offered_at_ms.load(Relaxed) <= latest_ms)
             .cloned()
             .collect()
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock()
     }
 }
 
@@ -184,7 +180,7 @@ impl OpenCall {
 
 impl Drop for OpenCall {
     fn drop(&mut self) {
-        let mut state = self.calls.state();
+        let mut state = self.calls.state.lock();
         state.calls.remove(&self.number);
         state.of_strangers -= usize::from(self.call.owner.is_stranger());
         if let Some(own) = state.by_owner.get_mut(&self.call.owner) {
@@ -252,7 +248,7 @@ mod tests {
         drop(greedy);
         assert!(open("greedy").is_some());
         drop(modest);
-        assert!(calls.state().by_owner.is_empty());
+        assert!(calls.state.lock().by_owner.is_empty());
     }
 
     #[test]
@@ -284,7 +280,7 @@ mod tests {
         assert!(calls.open(device("till-1"), None).is_ok());
         assert!(calls.open(Owner::Operator(network(1)), None).is_ok());
         drop((few, many));
-        assert_eq!(calls.state().of_strangers, 0);
+        assert_eq!(calls.state.lock().of_strangers, 0);
     }
 
     #[test]
@@ -300,7 +296,7 @@ mod tests {
         assert_eq!(calls.stalled(later()).len(), 1, "the end was not taken");
         drop(response);
         assert!(calls.stalled(later()).is_empty());
-        assert!(calls.state().calls.is_empty());
+        assert!(calls.state.lock().calls.is_empty());
     }
 
     #[test]
@@ -313,6 +309,6 @@ mod tests {
         assert!(response.body_mut().frame().now_or_never().is_none());
         let later = calls.env.monotonic() + 2 * limits::ANSWER_TIMEOUT;
         assert!(calls.stalled(later).is_empty());
-        assert_eq!(calls.state().calls.len(), 1);
+        assert_eq!(calls.state.lock().calls.len(), 1);
     }
 }

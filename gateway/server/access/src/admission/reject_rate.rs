@@ -7,7 +7,7 @@
 
 use std::{collections::HashMap, time::Duration};
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use quorate_link::{Env, PeerInfo, shares::Network};
 
 use super::open_calls::Owner;
@@ -51,7 +51,7 @@ impl RejectRateLimiter {
     /// many. Pausing its connection would delay other clients.
     pub(super) async fn count(&self, owner: Owner, peer: Option<PeerInfo>) -> Counted<'_> {
         if peer.is_none() {
-            let wait = self.counts().wait(owner, self.env.monotonic());
+            let wait = self.counts.lock().wait(owner, self.env.monotonic());
             if !wait.is_zero() {
                 self.env.sleep(wait).await;
             }
@@ -67,17 +67,14 @@ impl RejectRateLimiter {
     /// Pauses a new connection if there is a flood from its network. Otherwise the caller could simply reconnect.
     pub(super) fn connected(&self, peer: &PeerInfo) {
         let until = self
-            .counts()
+            .counts
+            .lock()
             .paused
             .get(&network_of(peer.address()))
             .copied();
         if let Some(until) = until.filter(|_| !peer.has_certificate()) {
             peer.pause_reading(until, &self.env);
         }
-    }
-
-    fn counts(&self) -> MutexGuard<'_, Counts> {
-        self.counts.lock()
     }
 }
 
@@ -97,7 +94,7 @@ impl Drop for Counted<'_> {
         let env = &self.limiter.env;
         let address = self.peer.as_ref().and_then(PeerInfo::address);
         let (network, now) = (network_of(address), env.monotonic());
-        let until = self.limiter.counts().add(owner, network, now);
+        let until = self.limiter.counts.lock().add(owner, network, now);
         if let Some((peer, until)) = self.peer.as_ref().zip(until) {
             peer.pause_reading(until, env);
         }
@@ -173,10 +170,10 @@ mod tests {
         let [flood, other] = [1, 2].map(|number| Owner::Login(network(number)));
         let begins = |owner| limiter.count(owner, None).now_or_never().is_some();
         assert!(begins(flood));
-        assert!(limiter.counts().due.contains_key(&flood));
-        limiter.counts().due.insert(flood, 3600 * SECOND);
+        assert!(limiter.counts.lock().due.contains_key(&flood));
+        limiter.counts.lock().due.insert(flood, 3600 * SECOND);
         assert!(!begins(flood) && begins(other));
-        let due = limiter.counts().due[&flood];
+        let due = limiter.counts.lock().due[&flood];
         assert_eq!(due, 3600 * SECOND, "a call that gives up does not count");
     }
 

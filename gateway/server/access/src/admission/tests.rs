@@ -12,31 +12,20 @@ fn admission() -> Arc<Admission> {
 
 /// Also returns a function that lets time pass.
 fn with_clock() -> (Arc<Admission>, impl Fn(Duration)) {
-    let (env, pass) = virtual_time();
-    (Admission::new(env), pass)
-}
-
-/// The function lets time pass.
-fn virtual_time() -> (Env, impl Fn(Duration)) {
     let clock = Arc::new(VirtualClock::default());
     let env = Env {
         clock: clock.clone(),
         ..Env::system()
     };
-    (env.clone(), move |time| {
+    (Admission::new(env.clone()), move |time| {
         clock.run_until(env.monotonic() + time, &mut stream::empty::<()>());
     })
 }
 
 /// Takes all permits.
 fn fill(admission: &Arc<Admission>) -> Vec<Permit> {
-    let sale = || {
-        admission
-            .admit(pharmacy(Kind::Sale), Duration::MAX)
-            .now_or_never()?
-            .ok()
-    };
-    std::iter::from_fn(sale).collect()
+    let sale = || admission.admit(pharmacy(Kind::Sale), Duration::MAX);
+    std::iter::from_fn(|| sale().now_or_never()?.ok()).collect()
 }
 
 fn pharmacy(kind: Kind) -> Caller {
@@ -90,11 +79,9 @@ fn a_gateway_asks_for_batches_when_calls_keep_waiting_to_be_read_and_admitted() 
             pass(half);
             assert!((&mut sales[1]).now_or_never().is_none());
             drop(others);
-            assert!(
-                sales
-                    .into_iter()
-                    .all(|it| matches!(it.now_or_never(), Some(Ok(_))))
-            );
+            for sale in sales {
+                assert!(matches!(sale.now_or_never(), Some(Ok(_))));
+            }
         }
         assert_eq!(admission.wants_batches(), wants_batches);
     }
@@ -141,11 +128,9 @@ fn a_few_terminals_may_wait_for_the_end_of_an_overload() {
     assert!(waits.iter_mut().all(|it| it.now_or_never().is_none()));
     assert!(matches!(wait(()).now_or_never(), Some(Err(_))));
     pass(limits::BUSY_TIME);
-    assert!(
-        waits
-            .iter_mut()
-            .all(|it| matches!(it.now_or_never(), Some(Ok(()))))
-    );
+    for wait in &mut waits {
+        assert!(matches!(wait.now_or_never(), Some(Ok(()))));
+    }
 }
 
 #[test]

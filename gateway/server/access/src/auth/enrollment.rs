@@ -17,6 +17,7 @@ use quorate_proto::{
     ids::SiteCode,
     limits::{CODE_DAYS_MAX, ENROLLED_WITH_CODE_MAX, TILL_NUMBER_MAX},
 };
+use subtle::ConstantTimeEq as _;
 use zeroize::Zeroizing;
 
 use super::{
@@ -92,16 +93,13 @@ impl EnrollmentCodes {
             .filter(|day| character(low_byte(*day)) == given[1])
             .collect();
         // Compares all characters, so that the time does not tell how many are right.
-        let is_issued = |keyed: &KeyedMac, code: &TillCode| {
-            let pairs = letters(keyed, site, code).into_iter().zip(given);
-            pairs.fold(0, |sum, (one, other)| sum | (one ^ other)) == 0
-        };
+        let is_issued = |keyed, code| letters(keyed, site, &code).ct_eq(given).into();
         let lowest = u16::from(value(given[0])?) + 1;
         let mut numbers = (lowest..=TILL_NUMBER_MAX).step_by(ENROLLED_WITH_CODE_MAX.into());
         numbers.find(|number| {
             let series = codes.series_of(*number);
             let mut candidates = days.iter().map(|day| TillCode::new(*number, series, *day));
-            candidates.any(|code| self.keyed.iter().any(|keyed| is_issued(keyed, &code)))
+            candidates.any(|code| self.keyed.iter().any(|keyed| is_issued(keyed, code)))
         })
     }
 }

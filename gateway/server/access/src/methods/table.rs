@@ -2,7 +2,6 @@
 
 use quorate_gateway_router::nodes::repair;
 use quorate_link::OperatorRole::{Auditor, Cluster, Registrar, RuleMaker, Support};
-use quorate_proto::ids::ClusterVersion;
 
 use super::{Callers, Method, actions::*, any_operator, anyone, method, operators, terminals};
 use crate::{
@@ -10,12 +9,6 @@ use crate::{
     lockout::Purpose,
     metrics::LastBackup,
 };
-
-const THIRD: ClusterVersion = ClusterVersion::THIRD;
-const FOURTH: ClusterVersion = ClusterVersion::FOURTH;
-const SIXTH: ClusterVersion = ClusterVersion::SIXTH;
-const SEVENTH: ClusterVersion = ClusterVersion::SEVENTH;
-const EIGHTH: ClusterVersion = ClusterVersion::EIGHTH;
 
 /// The full name of each service, with its methods.
 #[rustfmt::skip]
@@ -39,7 +32,7 @@ pub(super) const SERVICES: &[(&str, &[Method])] = &[
         terminals("SetNotice").lane(Check),
         terminals("GetStock").lane(Check),
         terminals("ListSiteSales").lane(Check),
-        method("GetStatement", Callers::Terminals(Purpose::Statement)).lane(Check).since(SIXTH),
+        method("GetStatement", Callers::Terminals(Purpose::Statement)).lane(Check),
     ]),
     ("quorate.v1.Slips", &[
         method("UploadSlips", Callers::Terminals(Purpose::Slips)).streaming(),
@@ -57,11 +50,11 @@ pub(super) const SERVICES: &[(&str, &[Method])] = &[
         method("ListPurchases", Callers::HolderApps),
     ]),
     ("quorate.v1.Registration", &[
-        method("RegisterHolder", Callers::HolderApps).since_for(EIGHTH, "program"),
-        method("GetCard", Callers::HolderApps).since_for(EIGHTH, "program"),
-        method("ReplaceLostCard", Callers::HolderApps).since_for(EIGHTH, "program"),
+        method("RegisterHolder", Callers::HolderApps),
+        method("GetCard", Callers::HolderApps),
+        method("ReplaceLostCard", Callers::HolderApps),
     ]),
-    ("quorate.v1.Feed", &[method("ReadFeed", Callers::FeedReaders).since(SIXTH)]),
+    ("quorate.v1.Feed", &[method("ReadFeed", Callers::FeedReaders)]),
     ("quorate.admin.v1.Admin", ADMIN),
     ("grpc.health.v1.Health", &[anyone("Check").reporting_reach(), anyone("Watch")]),
     ("grpc.reflection.v1.ServerReflection", REFLECTION),
@@ -85,7 +78,7 @@ const ADMIN: &[Method] = &[
     any_operator("PlanRepair"),
     any_operator("GetHelpDeskGuards"),
     any_operator("ListPortals"),
-    any_operator("GetFeed").since(SIXTH),
+    any_operator("GetFeed"),
     any_operator("ListOperations"),
     any_operator("GetAdmission"),
     any_operator("GetActivity"),
@@ -94,27 +87,23 @@ const ADMIN: &[Method] = &[
 
     // Sites, devices, the register and cards.
     operators("ImportSites", &[Registrar], "import-sites").streaming(),
-    operators("ImportRegister", &[Registrar], IMPORT_REGISTER).streaming(),
     operators("BeginImport", &[Registrar], IMPORT_REGISTER),
     operators("ImportRows", &[Registrar], PLAN_IMPORT).streaming(),
-    operators("ImportHolderRows", &[Registrar], PLAN_IMPORT).streaming().since(EIGHTH),
     operators("EndLacking", &[Registrar], END_LACKING),
     operators("UndoImport", &[Registrar], UNDO_IMPORT),
-    operators("SetImportGuards", &[Registrar], "set-import-guards").since(SIXTH),
-    operators("SetPortal", &[Registrar], "set-portal").since_for(EIGHTH, "portal"),
+    operators("SetImportGuards", &[Registrar], "set-import-guards"),
+    operators("SetPortal", &[Registrar], "set-portal"),
     operators("EnrollDevice", &[Registrar], "enroll-device"),
     operators("IssueEnrollmentCode", &[Registrar], "issue-enrollment-code"),
-    operators("IssueEnrollmentCodes", &[Registrar], "issue-enrollment-code").since(SIXTH),
-    operators("WithdrawEnrollmentCodes", &[Registrar], "withdraw-enrollment-codes").since(SIXTH),
+    operators("IssueEnrollmentCodes", &[Registrar], "issue-enrollment-code"),
+    operators("WithdrawEnrollmentCodes", &[Registrar], "withdraw-enrollment-codes"),
     operators("RevokeDevice", &[Registrar], "revoke-device"),
     operators("AcceptDeviceSlips", &[Registrar], "accept-device-slips"),
     operators("SuspendSite", &[Registrar], "suspend-site"),
     operators("ForgetSessions", &[Registrar], "forget-sessions"),
     operators("IssueVouchers", &[Registrar], "issue-vouchers"),
     operators("GetHolder", &[Registrar, Support], "get-holder"),
-    operators("SetRegisterRow", &[Registrar, Support], "set-register-row"),
     operators("CorrectRegisterRow", &[Registrar, Support], "set-register-row"),
-    operators("CorrectHolderRow", &[Registrar, Support], "set-register-row").since(EIGHTH),
     operators("SetHold", &[Registrar, Support], "set-hold"),
     operators("IssueCards", &[Registrar], ISSUE_CARDS),
     operators("BlockCards", &[Registrar, Support], BLOCK_CARDS),
@@ -124,53 +113,52 @@ const ADMIN: &[Method] = &[
     operators("ListCitizenSales", &[Support], "list-citizen-sales"),
     operators("CorrectSale", &[Support], "correct-sale"),
     operators("SettleSale", &[Support], "settle-sale"),
-    operators("Grant", &[Support], "grant").since_for(SIXTH, "program"),
+    operators("Grant", &[Support], "grant"),
     operators("ReviewLargeSale", &[Support], "review-large-sale"),
 
     // Programs.
     operators("PutProgram", &[RuleMaker], "put-program"),
-    operators("PutSupplementedProgram", &[RuleMaker], "put-program").since_for(EIGHTH, "supplement"),
     operators("ApproveChange", &[RuleMaker], "approve-change"),
     operators("DiscardChange", &[RuleMaker], "discard-change"),
-    operators("SetDefaultProgram", &[RuleMaker], "set-default-program").since_for(THIRD, "program"),
-    operators("RemoveProgram", &[RuleMaker], "remove-program").since_for(FOURTH, "program"),
+    operators("SetDefaultProgram", &[RuleMaker], "set-default-program"),
+    operators("RemoveProgram", &[RuleMaker], "remove-program"),
     operators("RequireApproval", &[RuleMaker], "require-approval"),
 
     // Lists and reports.
-    operators("ListImports", &[Auditor, Registrar], "list-imports").since(SIXTH),
+    operators("ListImports", &[Auditor, Registrar], "list-imports"),
     operators("CountRegister", &[Auditor, Registrar], "count-register"),
-    operators("ReportTills", &[Auditor, Registrar], "report-tills").report().since(SIXTH),
+    operators("ReportTills", &[Auditor, Registrar], "report-tills").report(),
     operators("ListDevices", &[Auditor, Registrar], "list-devices"),
     operators("GetShadowCounts", &[Auditor, RuleMaker], "get-shadow-counts").report(),
     operators("ReportOverQuota", &[Auditor, Support], "report-over-quota").report(),
-    operators("ReportIrregular", &[Auditor, Support], "report-irregular").report().since(SIXTH),
+    operators("ReportIrregular", &[Auditor, Support], "report-irregular").report(),
     operators("ReportDaily", &[Auditor, RuleMaker], "report-daily").report(),
-    operators("ReportUnsettled", &[Auditor, Support], "report-unsettled").report().since(SEVENTH),
-    operators("ReportHelpDesk", &[Auditor], "report-help-desk").report().since(SEVENTH),
-    operators("ReportSites", &[Auditor], "report-sites").report().since(SIXTH),
+    operators("ReportUnsettled", &[Auditor, Support], "report-unsettled").report(),
+    operators("ReportHelpDesk", &[Auditor], "report-help-desk").report(),
+    operators("ReportSites", &[Auditor], "report-sites").report(),
     operators("ListAudit", &[Auditor], "list-audit"),
     operators("ListQuietTills", &[Auditor, Registrar], "list-quiet-tills"),
 
     // Running the cluster.
-    operators("AcceptStock", &[Cluster], "accept-stock").since_for(SIXTH, "offset"),
-    operators("ListSetAside", &[Cluster, Support], "list-set-aside").since(SIXTH),
-    operators("RebuildRecords", &[Cluster, Support], "rebuild-records").since(SIXTH),
+    operators("AcceptStock", &[Cluster], "accept-stock"),
+    operators("ListSetAside", &[Cluster, Support], "list-set-aside"),
+    operators("RebuildRecords", &[Cluster, Support], "rebuild-records"),
     operators("LimitSessions", &[Cluster], "limit-sessions"),
     operators("SetClockBack", &[Cluster], "set-clock-back"),
     operators("RepairShards", &[Cluster], repair::ACTION),
     operators("MendRepair", &[Cluster], "mend-repair"),
     operators("RefillShard", &[Cluster], repair::ACTION),
-    operators("SetHelpDeskGuards", &[Cluster], "set-help-desk-guards").since_for(SEVENTH, "guards"),
-    operators("SetFeed", &[Cluster], "set-feed").since(SIXTH),
+    operators("SetHelpDeskGuards", &[Cluster], "set-help-desk-guards"),
+    operators("SetFeed", &[Cluster], "set-feed"),
     operators("CopyShards", &[Cluster], "copy-shards"),
-    operators("FollowLog", &[Cluster], "follow-log").since_for(FOURTH, "founding"),
+    operators("FollowLog", &[Cluster], "follow-log"),
     operators("RecordBackup", &[Cluster], LastBackup::ACTION),
     operators("ReportArchive", &[Cluster], "report-archive"),
-    operators("ExpectArchive", &[Cluster], "expect-archive").since_for(SIXTH, "expected"),
+    operators("ExpectArchive", &[Cluster], "expect-archive"),
     operators("ListKeys", &[Cluster], "list-keys"),
     operators("RestoreBackup", &[Cluster], "restore-backup").streaming(),
     operators("StartOperation", &[Cluster], "start-operation"),
-    operators("SetPlacement", &[Cluster], "set-placement").since(EIGHTH),
+    operators("SetPlacement", &[Cluster], "set-placement"),
     operators("CancelOperation", &[Cluster], "cancel-operation"),
     operators("ReplacePepper", &[Cluster], REPLACE_PEPPER),
     operators("RetirePepper", &[Cluster], "retire-pepper"),

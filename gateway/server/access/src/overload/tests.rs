@@ -37,21 +37,13 @@ impl Full {
 
     /// The letters of all waiting calls, in the order in which they get a permit.
     fn serve(&mut self) -> String {
+        let (policy, taken) = (&mut self.policy, &mut self.permits);
         let next = || {
-            assert!(
-                self.policy
-                    .permits
-                    .next(&self.policy.pressure, NOW)
-                    .is_none(),
-                "beyond the limit"
-            );
-            self.policy
-                .permits
-                .limit
-                .abandon(self.permits.pop().unwrap(), NOW);
-            let (letter, started) = self.policy.permits.next(&self.policy.pressure, NOW).unzip();
-            self.permits
-                .extend(started.or_else(|| self.policy.permits.limit.start(NOW)));
+            let early = policy.permits.next(&policy.pressure, NOW);
+            assert!(early.is_none(), "beyond the limit");
+            policy.permits.limit.abandon(taken.pop().unwrap(), NOW);
+            let (letter, started) = policy.permits.next(&policy.pressure, NOW).unzip();
+            taken.extend(started.or_else(|| policy.permits.limit.start(NOW)));
             letter
         };
         from_fn(next).collect()
@@ -75,6 +67,11 @@ fn reads(now: Duration) -> Activity {
     let mut reads = Activity::default();
     reads.slow_round_at = Some(now);
     reads
+}
+
+/// A call arrives at a gateway that lacks processor time.
+fn arrive<T: Default>(policy: &mut Policy<T>, caller: Caller, now: Duration) -> Decision {
+    policy.arrive(caller, reads(now), now, T::default)
 }
 
 /// The times of calls that follow each other closely, until a lag has lasted.
@@ -141,11 +138,10 @@ fn lanes_share_the_permits_by_weight() {
 
 #[test]
 fn slips_beyond_their_share_leave_half_of_the_permits_to_customers() {
-    let mut policy = Policy::new();
+    let mut policy = Policy::<()>::new();
     let half = policy.permits.limit.places() as usize / 2;
     let mut started_at_once = |kind| {
-        let decisions =
-            (0..3 * half).map(|_| policy.arrive(pharmacy(1, 1, kind), reads(NOW), NOW, || ()));
+        let decisions = (0..3 * half).map(|_| arrive(&mut policy, pharmacy(1, 1, kind), NOW));
         decisions
             .filter(|it| matches!(it, Decision::Start(_)))
             .count()
@@ -183,32 +179,26 @@ fn each_answer_lets_one_call_continue_its_visit() {
 
 #[test]
 fn a_call_that_was_read_late_is_rejected_unless_it_continues_a_visit() {
-    let (mut policy, check) = (Policy::new(), pharmacy(1, 1, Kind::Check));
+    let (mut policy, check) = (Policy::<()>::new(), pharmacy(1, 1, Kind::Check));
     let late = Caller {
         kind: Kind::Sale,
         unread: 2 * limits::UNREAD_MAX,
         ..check
     };
-    assert!(matches!(
-        policy.arrive(late, reads(NOW), NOW, || ()),
-        Decision::Reject
-    ));
+    let decision = arrive(&mut policy, late, NOW);
+    assert!(matches!(decision, Decision::Reject));
     let started = policy.permits.limit.start_anyway(NOW);
     policy.end(check, started, true, NOW);
-    assert!(matches!(
-        policy.arrive(late, reads(NOW), NOW, || ()),
-        Decision::Start(_)
-    ));
+    let decision = arrive(&mut policy, late, NOW);
+    assert!(matches!(decision, Decision::Start(_)));
 }
 
 #[test]
 fn a_full_lane_leaves_room_in_the_others() {
     let mut it = Full::new();
     it.queue(post_office(), &"o".repeat(limits::WAITING_MAX));
-    assert!(matches!(
-        it.policy.arrive(post_office(), reads(NOW), NOW, || 'o'),
-        Decision::Reject
-    ));
+    let decision = arrive(&mut it.policy, post_office(), NOW);
+    assert!(matches!(decision, Decision::Reject));
     it.queue(pharmacy(1, 1, Kind::Sale), "p");
     assert!(it.serve()[..2].contains('p'));
 }
@@ -219,22 +209,18 @@ fn a_terminal_that_returns_early_is_served_only_while_nobody_waits() {
     it.policy.pressure.note_answer(NOW);
     let first = it.policy.reject(early, NOW, 0.0);
     it.queue(early, "a");
-    assert!(matches!(
-        it.policy.arrive(early, reads(NOW), NOW, || 'b'),
-        Decision::Reject
-    ));
+    let decision = arrive(&mut it.policy, early, NOW);
+    assert!(matches!(decision, Decision::Reject));
     let second = it.policy.reject(early, NOW, 0.0);
     assert!(second.is_repeated && !first.is_repeated);
     assert_eq!(second.delay, first.delay);
-    let in_time = it
-        .policy
-        .arrive(early, reads(second.delay), second.delay, || 'c');
+    let in_time = arrive(&mut it.policy, early, second.delay);
     assert!(matches!(in_time, Decision::Wait(_)));
 }
 
 #[test]
 fn a_late_sale_gets_a_pause_which_counts_as_a_delay() {
-    let (mut policy, sale) = (Policy::new(), pharmacy(1, 1, Kind::Sale));
+    let (mut policy, sale) = (Policy::<()>::new(), pharmacy(1, 1, Kind::Sale));
     let late = |kind| Caller {
         kind,
         unread: 2 * limits::LAG_BEFORE_PAUSE,
@@ -246,16 +232,16 @@ fn a_late_sale_gets_a_pause_which_counts_as_a_delay() {
             now == limits::LASTING_LAG || policy.pause(sale, now, || 0.0).is_none(),
             "a stall"
         );
-        policy.arrive(late(Kind::Sale), reads(now), now, || ());
+        arrive(&mut policy, late(Kind::Sale), now);
     }
     let now = limits::LASTING_LAG;
     // As on a new connection.
-    policy.arrive(sale, reads(now), now, || ());
+    arrive(&mut policy, sale, now);
     assert_eq!(policy.pause(late(Kind::Check), now, || 0.0), None);
     let pause = policy.pause(late(Kind::Sale), now, || 0.0).unwrap();
 
     let later = now + pause / 2;
-    let early = policy.arrive(late(Kind::Check), reads(later), later, || ());
+    let early = arrive(&mut policy, late(Kind::Check), later);
     assert!(matches!(early, Decision::Reject));
     let rejection = policy.reject(late(Kind::Check), later, 0.0);
     assert!(rejection.is_repeated && now + pause == later + rejection.delay);

@@ -16,7 +16,7 @@ use std::{
     time::Duration,
 };
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use quorate_proto::ids::{CitizenKey, DeviceId, SiteCode};
 
 use crate::{auth::Session, limits};
@@ -73,7 +73,7 @@ pub struct UndecidedSale<'a> {
 
 impl Drop for UndecidedSale<'_> {
     fn drop(&mut self) {
-        if let Some(budget) = self.lookups.budgets().get_mut(&self.key) {
+        if let Some(budget) = self.lookups.budgets.lock().get_mut(&self.key) {
             // The budget may have been forgotten and made anew meanwhile.
             budget.undecided = budget.undecided.saturating_sub(1);
         }
@@ -106,7 +106,7 @@ impl Lookups {
         person: Option<CitizenKey>,
         now: Duration,
     ) -> Result<(), Refused> {
-        let mut budgets = self.budgets();
+        let mut budgets = self.budgets.lock();
         make_room(&mut budgets, now);
         let budget = budgets.entry(key(session, kind)).or_default();
         let full_at = budget.full_at.max(now) + self.price;
@@ -132,7 +132,7 @@ impl Lookups {
     /// Notes that a sale has taken its look-up, and may give it back in a moment.
     pub fn undecided_sale(&self, session: &Session) -> UndecidedSale<'_> {
         let key = key(session, LookupKind::Sale);
-        if let Some(budget) = self.budgets().get_mut(&key) {
+        if let Some(budget) = self.budgets.lock().get_mut(&key) {
             budget.undecided += 1;
         }
         UndecidedSale { lookups: self, key }
@@ -140,7 +140,8 @@ impl Lookups {
 
     /// Whether the budget is used up, but an undecided sale may yet give its look-up back. It is then too early to refuse.
     pub fn awaits_sales(&self, session: &Session, kind: LookupKind, now: Duration) -> bool {
-        self.budgets()
+        self.budgets
+            .lock()
             .get(&key(session, kind))
             .is_some_and(|budget| {
                 budget.undecided > 0 && budget.full_at + self.price > now + limits::LOOKUP_BUDGET
@@ -149,7 +150,7 @@ impl Lookups {
 
     /// Gives back every look-up of this person at the counter: the device has served them.
     pub fn served(&self, session: &Session, person: CitizenKey) {
-        let mut budgets = self.budgets();
+        let mut budgets = self.budgets.lock();
         for kind in [LookupKind::Read, LookupKind::Sale] {
             if let Some(budget) = budgets.get_mut(&key(session, kind)) {
                 let before = budget.people.len();
@@ -162,7 +163,7 @@ impl Lookups {
 
     /// Makes the look-up of a void final. Otherwise the next sale to the person would pay for it, and could be undone in turn.
     pub fn undone(&self, session: &Session, person: CitizenKey) {
-        if let Some(budget) = self.budgets().get_mut(&key(session, LookupKind::Sale))
+        if let Some(budget) = self.budgets.lock().get_mut(&key(session, LookupKind::Sale))
             && let Some(last) = budget.people.iter_mut().rfind(|it| **it == Some(person))
         {
             *last = None;
@@ -171,16 +172,12 @@ impl Lookups {
 
     /// Gives back one look-up of this person: the call revealed nothing, or its line was recorded.
     pub fn give_back(&self, session: &Session, kind: LookupKind, person: CitizenKey) {
-        if let Some(budget) = self.budgets().get_mut(&key(session, kind))
+        if let Some(budget) = self.budgets.lock().get_mut(&key(session, kind))
             && let Some(index) = budget.people.iter().rposition(|it| *it == Some(person))
         {
             budget.people.remove(index);
             budget.full_at = budget.full_at.saturating_sub(self.price);
         }
-    }
-
-    fn budgets(&self) -> MutexGuard<'_, HashMap<Key, Budget>> {
-        self.budgets.lock()
     }
 }
 
@@ -351,7 +348,7 @@ mod tests {
             let now = START + Duration::from_millis(number as u64);
             assert_eq!(lookups.take(&session, LookupKind::Read, None, now), Ok(()));
         }
-        let kept = lookups.budgets().len();
+        let kept = lookups.budgets.lock().len();
         assert!((1000..=1001).contains(&kept), "{kept}");
     }
 }

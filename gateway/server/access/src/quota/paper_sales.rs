@@ -9,7 +9,7 @@
 
 use std::collections::HashMap;
 
-use parking_lot::{Mutex, MutexGuard};
+use parking_lot::Mutex;
 use quorate_proto::ids::{DeviceId, SiteCode};
 
 use crate::limits;
@@ -67,7 +67,7 @@ impl PaperSales {
 
     /// Counts a sale before it is recorded.
     pub fn take(&self, of: DeviceDay) -> Result<(), TooMany> {
-        let mut counts = self.counts();
+        let mut counts = self.counts.lock();
         if counts.len() >= limits::PAPER_SALE_DAYS_MAX && !counts.contains_key(&of) {
             // No device may be refused for want of memory.
             counts.clear();
@@ -85,7 +85,7 @@ impl PaperSales {
 
     /// Counts a sale no longer: it was not recorded, or had been before.
     pub fn give_back(&self, of: DeviceDay) {
-        let mut counts = self.counts();
+        let mut counts = self.counts.lock();
         if let Some(count) = counts.get_mut(&of) {
             count.sales = count.sales.saturating_sub(1);
             // Otherwise slips of impossible days would push out the counts of other devices.
@@ -93,10 +93,6 @@ impl PaperSales {
                 counts.remove(&of);
             }
         }
-    }
-
-    fn counts(&self) -> MutexGuard<'_, HashMap<DeviceDay, Count>> {
-        self.counts.lock()
     }
 }
 
@@ -138,7 +134,7 @@ mod tests {
         let sales = PaperSales::new(1);
         sales.take(device_day("till-1", 0)).unwrap();
         sales.give_back(device_day("till-1", 0));
-        assert!(sales.counts().is_empty());
+        assert!(sales.counts.lock().is_empty());
     }
 
     #[test]
@@ -148,6 +144,6 @@ mod tests {
             let day = device_day("till-1", number as i64 * DAY_MS);
             assert_eq!(sales.take(day), Ok(()));
         }
-        assert_eq!(sales.counts().len(), 1);
+        assert_eq!(sales.counts.lock().len(), 1);
     }
 }

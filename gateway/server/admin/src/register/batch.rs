@@ -8,15 +8,14 @@ use quorate_gateway_access::{auth::take_id, errors};
 use quorate_gateway_api::service::Shared;
 use quorate_link::ClearId;
 use quorate_proto::{
-    admin::RefusedRow,
+    admin::{FileRow, RefusedRow, RowAdditions, RowValues},
     ids::{ClusterVersion, ProgramId},
     limits::REGISTER_ROWS_PER_REQUEST_MAX,
     pepper::Peppers,
     program::{Program, contract::FieldError},
-    register::{import, statement::Statement},
+    register::{import, update::RowUpdate},
     shard_map::ShardMap,
     status::{ErrorReason, reason_of},
-    v1::CitizenId,
 };
 use tonic::Status;
 
@@ -27,10 +26,11 @@ use super::{
 use crate::limits;
 
 /// A row as it has arrived. Its ID is overwritten however the call ends.
-pub(super) struct Sent<Values> {
+pub(super) struct Sent {
     pub(super) line: u64,
     pub(super) id: Option<ClearId>,
-    pub(super) values: Values,
+    pub(super) values: Option<RowValues>,
+    pub(super) additions: Option<RowAdditions>,
 }
 
 /// The rows of a request, valid or not.
@@ -41,19 +41,23 @@ pub(super) struct Checked {
     pub(super) refused: Vec<RefusedRow>,
 }
 
-impl<Values> Sent<Values> {
-    pub(super) fn new(line: u64, mut citizen: Option<CitizenId>, values: Values) -> Self {
-        let id = take_id(&mut citizen);
-        Self { line, id, values }
+impl From<FileRow> for Sent {
+    fn from(mut row: FileRow) -> Self {
+        Self {
+            line: row.line,
+            id: take_id(&mut row.citizen),
+            values: row.values,
+            additions: row.additions,
+        }
     }
 }
 
 /// Waits until terminals leave room. `read` gets every row, in order. An error is not the fault of a row.
-pub(super) async fn check<Values>(
+pub(super) async fn check(
     shared: &Shared,
     program: ProgramId,
-    batch: Vec<Sent<Values>>,
-    mut read: impl FnMut(&Sent<Values>, &Program) -> Result<Statement, FieldError>,
+    batch: Vec<Sent>,
+    mut read: impl FnMut(&Sent, &Program) -> Result<RowUpdate, FieldError>,
 ) -> Result<Checked, Status> {
     if batch.len() > REGISTER_ROWS_PER_REQUEST_MAX {
         let why = format!("a request has at most {REGISTER_ROWS_PER_REQUEST_MAX} rows");
@@ -69,13 +73,13 @@ pub(super) async fn check<Values>(
         if index % limits::REGISTER_ROWS_READ_AT_ONCE == 0 {
             tokio::task::yield_now().await;
         }
-        let (line, statement) = (sent.line, read(&sent, program));
+        let (line, update) = (sent.line, read(&sent, program));
         match row(
             shared,
             (program, peppers, map.view().cluster_version),
             sent.id,
             line,
-            statement,
+            update,
         )? {
             Ok(row) => rows.push(row),
             Err(error) => refused.push(RefusedRow {
@@ -111,7 +115,7 @@ fn row(
     (program, peppers, version): (&Program, Peppers, ClusterVersion),
     id: Option<ClearId>,
     line: u64,
-    statement: Result<Statement, FieldError>,
+    update: Result<RowUpdate, FieldError>,
 ) -> Result<Result<Row, FieldError>, Status> {
     let wrong_id = |why: &str| {
         Ok(Err(FieldError {
@@ -131,11 +135,11 @@ fn row(
         }
         Err(status) => return Err(status),
     };
-    Ok(statement.map(|statement| Row {
+    Ok(update.map(|update| Row {
         row: import::Row {
             citizen: person.citizen,
             line,
-            statement: statement.about(person.scheme_tag, version),
+            statement: update.about(person.scheme_tag, version),
         },
         record: person.record,
     }))

@@ -10,11 +10,11 @@ use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     actor,
     admin::{
-        BeginImportRequest, ImportGuards, ImportState, ListImportsRequest, ListImportsResponse,
-        RegisterImport, SetImportGuardsRequest,
+        BeginImportRequest, BeginImportResponse, ImportGuards, ImportState, ListImportsRequest,
+        ListImportsResponse, RegisterImport, SetImportGuardsRequest, SetImportGuardsResponse,
     },
     audit::POSITION,
-    command::GatewayCommand,
+    command::CommandBody,
     ids::ProgramId,
     limits::{IMPORT_BATCHES_MAX, IMPORT_DIALECT_BYTES_MAX, IMPORT_NAME_BYTES_MAX, PAGE_ROWS_MAX},
     program::Program,
@@ -29,18 +29,18 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use super::super::{Admitted, Unrecorded};
+use crate::{Admitted, Unrecorded};
 
 const KEEPER: Target = Target::Position(POSITION);
 
 pub(crate) async fn begin(
     shared: &Shared,
-    request: &BeginImportRequest,
+    request: BeginImportRequest,
     call: Unrecorded,
-) -> Result<RegisterImport, Status> {
+) -> Result<BeginImportResponse, Status> {
     let map = shared.shard_map(call.admitted.deadline).await?;
-    let program = super::numbered_program(&map, &request.program)?;
-    let mut file = file(request, program, latest_ms(shared, &call.admitted).await?)?;
+    let program = super::program(&map, &request.program)?;
+    let mut file = file(&request, program, latest_ms(shared, &call.admitted).await?)?;
     file.dialect
         .take_if(|_| !Feature::ImportDialects.is_on(&map));
     file.ends_unlisted = super::ends_unlisted(request.is_complete && request.ends_unlisted, &map);
@@ -63,14 +63,16 @@ pub(crate) async fn begin(
     let admitted = call.record(shared, &subject).await?;
     let step = Step::Begin(file);
     let import = advance(shared, program.id(), request.approves, step, &admitted).await?;
-    Ok(to_message(&import, program))
+    let import = Some(to_message(&import, program));
+    Ok(BeginImportResponse { import })
 }
 
 pub(crate) async fn list(
     shared: &Shared,
-    request: &ListImportsRequest,
-    admitted: &Admitted,
+    request: ListImportsRequest,
+    call: Unrecorded,
 ) -> Result<ListImportsResponse, Status> {
+    let admitted = &call.admitted;
     // An auditor could otherwise test guessed files.
     let seeks_file = admitted.is_registrar && !request.file_sha256.is_empty();
     let sought = seeks_file
@@ -80,37 +82,33 @@ pub(crate) async fn list(
     let named = Some(&request.program).filter(|it| !it.is_empty());
     let program = named.map(|id| super::program(&map, id)).transpose()?;
     let or_all = |number: u32, all: u32| if number == 0 { all } else { number.min(all) };
-    let query = ListImports {
-        program: program.map(Program::id),
-        through: or_all(request.through, u32::MAX),
-        rows_max: or_all(request.limit, PAGE_ROWS_MAX),
-    };
-    let Imports {
-        guards,
-        mut imports,
-        ..
-    } = read(shared, query, admitted).await?;
+    let (through, rows_max) = (
+        or_all(request.through, u32::MAX),
+        or_all(request.limit, PAGE_ROWS_MAX),
+    );
+    let id = program.map(Program::id);
+    let mut stored = read(shared, id, through, rows_max, admitted).await?;
     if let Some(plain) = sought {
         let keys = shared.auth.keys();
-        for Import { file, .. } in &mut imports {
+        for Import { file, .. } in &mut stored.imports {
             if keys.is_same_digest(&file.sha256, &plain) {
                 file.sha256 = plain;
             }
         }
     }
-    let imports = imports
-        .iter()
-        .filter_map(|it| Some(to_message(it, program?)));
+    let imports = stored.imports.iter();
+    let imports = imports.filter_map(|it| Some(to_message(it, program?)));
     Ok(ListImportsResponse {
         imports: imports.collect(),
-        guards: Some(guards_to_message(guards)),
-        accepts_additions: Feature::RowAdditions.is_on(&map),
+        guards: Some(guards_to_message(stored.guards)),
+        // Without it, the command of 1.2.0 would import a file and drop its own sites and next permits.
+        accepts_additions: true,
         remembers_dialects: Feature::ImportDialects.is_on(&map),
     })
 }
 
 /// For the audit log.
-pub(crate) fn describe_guards(request: &SetImportGuardsRequest) -> String {
+fn describe_guards(request: &SetImportGuardsRequest) -> String {
     let parts = [
         request
             .approval_required
@@ -127,50 +125,33 @@ pub(crate) fn describe_guards(request: &SetImportGuardsRequest) -> String {
 
 pub(crate) async fn set_guards(
     shared: &Shared,
-    request: &SetImportGuardsRequest,
-    admitted: &Admitted,
-) -> Result<ImportGuards, Status> {
+    request: SetImportGuardsRequest,
+    call: Unrecorded,
+) -> Result<SetImportGuardsResponse, Status> {
+    let admitted = call.record(shared, &describe_guards(&request)).await?;
     if request.mass_change_percent > Some(100) {
         return Err(errors::invalid("mass_change_percent", "must be 0 to 100"));
     }
-    let command = GatewayCommand::SetImportGuards(SetGuards {
+    let command = CommandBody::SetImportGuards(SetGuards {
         operator: admitted.actor.clone(),
         approval_required: request.approval_required,
         mass_change_percent: request.mass_change_percent.map(|it| it as u8),
         date_required: request.date_required,
     });
     let set = shared.write(KEEPER, command, None, admitted.deadline);
-    Ok(guards_to_message(set.await?.answer))
+    let guards = Some(guards_to_message(set.await?.answer));
+    Ok(SetImportGuardsResponse { guards })
 }
 
-/// Only the guards and the time.
-pub(super) async fn state(shared: &Shared, admitted: &Admitted) -> Result<Imports, Status> {
-    let query = ListImports {
-        program: None,
-        through: 0,
-        rows_max: 1,
-    };
-    read(shared, query, admitted).await
+/// The ledger's time, Unix milliseconds.
+pub(super) async fn ledger_ms(shared: &Shared, admitted: &Admitted) -> Result<i64, Status> {
+    Ok(read(shared, None, 0, 1, admitted).await?.now_ms)
 }
 
 /// The latest time that a file can have. The ledger of a rehearsal may be ahead of this machine.
 pub(super) async fn latest_ms(shared: &Shared, admitted: &Admitted) -> Result<i64, Status> {
-    let ledger_ms = state(shared, admitted).await?.now_ms;
+    let ledger_ms = ledger_ms(shared, admitted).await?;
     Ok(ledger_ms.max(shared.env().unix_ms()))
-}
-
-/// The last imports of a program, as many as one answer has.
-pub(super) async fn newest(
-    shared: &Shared,
-    program: ProgramId,
-    admitted: &Admitted,
-) -> Result<Imports, Status> {
-    let query = ListImports {
-        program: Some(program),
-        through: u32::MAX,
-        rows_max: PAGE_ROWS_MAX,
-    };
-    read(shared, query, admitted).await
 }
 
 pub(super) async fn find(
@@ -179,19 +160,10 @@ pub(super) async fn find(
     number: u32,
     admitted: &Admitted,
 ) -> Result<Import, Status> {
-    let query = ListImports {
-        program: Some(program),
-        through: number,
-        rows_max: 1,
-    };
-    let found = read(shared, query, admitted).await?.imports.pop();
-    let missing = || {
-        errors::invalid(
-            "number",
-            format!("program {program} has no import {number}"),
-        )
-    };
-    found.filter(|it| it.number == number).ok_or_else(missing)
+    let mut found = read(shared, Some(program), number, 1, admitted).await?;
+    let found = found.imports.pop_if(|import| import.number == number);
+    let why = || format!("program {program} has no import {number}");
+    found.ok_or_else(|| errors::invalid("number", why()))
 }
 
 /// Returns the import after the step.
@@ -203,7 +175,7 @@ pub(super) async fn advance(
     admitted: &Admitted,
 ) -> Result<Import, Status> {
     let map = shared.shard_map(admitted.deadline).await?;
-    let command = GatewayCommand::AdvanceImport(AdvanceImport {
+    let command = CommandBody::AdvanceImport(AdvanceImport {
         program,
         operator: admitted.actor.clone(),
         history: map.view().history(),
@@ -235,11 +207,7 @@ pub(super) fn to_message(import: &Import, program: &Program) -> RegisterImport {
         ends_unlisted: file.ends_unlisted.is_some(),
         dialect: file.dialect.clone().unwrap_or_default(),
         operator: actor::name(&import.operator).to_owned(),
-        approver: import
-            .approver
-            .as_deref()
-            .map_or("", actor::name)
-            .to_owned(),
+        approver: name_of(import.approver.as_deref()),
         begun_at: Some(timestamp(import.begun_ms)),
         added: counts.added,
         changed: counts.changed,
@@ -248,18 +216,26 @@ pub(super) fn to_message(import: &Import, program: &Program) -> RegisterImport {
         outdated: counts.outdated,
         refused: counts.refused,
         lacking: import.lacking,
-        undone_by: import
-            .undone_by
-            .as_deref()
-            .map_or("", actor::name)
-            .to_owned(),
+        undone_by: name_of(import.undone_by.as_deref()),
         restored: import.restored,
         superseded: import.superseded,
         scanned_percent: cursor.map_or(0, |it| (it.position.get() / (u64::MAX / 100)) as u32),
     }
 }
 
-async fn read(shared: &Shared, query: ListImports, admitted: &Admitted) -> Result<Imports, Status> {
+/// The guards, the ledger's time, and the last imports of a program up to the number `through`.
+pub(super) async fn read(
+    shared: &Shared,
+    program: Option<ProgramId>,
+    through: u32,
+    rows_max: u32,
+    admitted: &Admitted,
+) -> Result<Imports, Status> {
+    let query = ListImports {
+        program,
+        through,
+        rows_max,
+    };
     let read = shared.read(KEEPER, Query::Imports(query), admitted.deadline);
     Ok(read.await?.answer)
 }
@@ -272,12 +248,8 @@ async fn keyed(
     approves: u32,
     admitted: &Admitted,
 ) -> Result<File, Status> {
-    let query = ListImports {
-        program: Some(program),
-        through: u32::MAX,
-        rows_max: 1,
-    };
-    let last = read(shared, query, admitted).await?.imports.pop();
+    let last = read(shared, Some(program), u32::MAX, 1, admitted);
+    let last = last.await?.imports.pop();
     let pepper = shared.peppers(admitted.deadline).await?.current;
     let keys = shared.auth.keys();
     let key = |digest: &[u8; 32]| {
@@ -329,14 +301,15 @@ fn file(request: &BeginImportRequest, program: &Program, now_ms: i64) -> Result<
     })
 }
 
+/// Empty if there is no such operator.
+fn name_of(operator: Option<&str>) -> String {
+    operator.map_or("", actor::name).to_owned()
+}
+
 fn guards_to_message(guards: Guards) -> ImportGuards {
     ImportGuards {
         approval_required: guards.approval_required,
-        lifting_proposed_by: guards
-            .lifting_proposed_by
-            .as_deref()
-            .map_or("", actor::name)
-            .to_owned(),
+        lifting_proposed_by: name_of(guards.lifting_proposed_by.as_deref()),
         mass_change_percent: guards.mass_change_percent.into(),
         date_required: guards.date_required,
     }

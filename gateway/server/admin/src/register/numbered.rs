@@ -6,40 +6,38 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::{
-    StreamExt as _, TryStreamExt as _,
-    stream::{BoxStream, try_unfold},
+    StreamExt as _,
+    stream::{try_unfold, unfold},
 };
 use jiff::civil::Date;
 use quorate_gateway_access::methods::actions;
 use quorate_gateway_access::{admission, errors};
 use quorate_gateway_api::service::Shared;
+use quorate_link::Env;
 use quorate_proto::{
     admin::{
-        EffectExample, EffectKind, ImportEffect, ImportHolderRowsRequest, ImportRowsResponse,
-        RowAdditions, RowValues,
+        EffectExample, EffectKind, ImportEffect, ImportRowsRequest, ImportRowsResponse, RowValues,
     },
     ids::{ClassId, ProgramId},
     program::contract::FieldError,
     register::{
         BatchDigest, RowChange,
         import::{Import, RowCounts, Stamp, Step},
-        statement::{RowEffect, Statement},
+        update::{RowEffect, RowUpdate},
     },
     time::parse_date,
 };
-use tonic::Status;
+use tonic::{Status, Streaming};
 
 use super::{
-    Responses,
     batch::{self, Checked, Sent},
     imports, own_sites,
     sender::{Job, Sender, Written},
 };
-use crate::limits;
-use crate::{Admitted, Unrecorded, holder_in};
+use crate::{Admitted, Responses, Unrecorded, holder_in, limits};
 
 /// The rows of a request, and which batch they are.
-type Batch = (u32, Vec<Sent<(Option<RowValues>, Option<RowAdditions>)>>);
+type Batch = (u32, Vec<Sent>);
 
 /// A stream whose first request was valid.
 struct Stream {
@@ -59,28 +57,28 @@ enum Purpose {
 
 /// Returns a response for each request. A plan enters the audit log here, and an import did when it began.
 pub(crate) async fn import(
-    shared: Arc<Shared>,
-    mut requests: BoxStream<'static, Result<ImportHolderRowsRequest, Status>>,
+    shared: &Arc<Shared>,
+    mut request: Streaming<ImportRowsRequest>,
     call: Unrecorded,
 ) -> Result<Responses<ImportRowsResponse>, Status> {
-    let first = requests.try_next().await.map_err(admission::with_reason)?;
+    let first = request.message().await.map_err(admission::with_reason)?;
     let mut first = first.unwrap_or_default();
     let batch = take_rows(&mut first);
     let map = shared.shard_map(call.admitted.deadline).await?;
-    let program = super::numbered_program(&map, &first.program)?;
+    let program = super::program(&map, &first.program)?;
     let env = shared.env().clone();
     let (purpose, admitted) = if first.number == 0 {
-        let latest_ms = imports::latest_ms(&shared, &call.admitted).await?;
+        let latest_ms = imports::latest_ms(shared, &call.admitted).await?;
         let dated_ms = super::start_ms(parse_date(&first.dated), program, latest_ms)?;
         let subject = format!("program {}, a file of {}", program.id(), first.dated);
-        let admitted = call.record(&shared, &subject).await?;
+        let admitted = call.record(shared, &subject).await?;
         let ends_unlisted = super::ends_unlisted(first.ends_unlisted, &map);
         (
             Purpose::Plan(Stamp::planned(dated_ms, ends_unlisted)),
             admitted,
         )
     } else {
-        let import = imports::find(&shared, program.id(), first.number, &call.admitted).await?;
+        let import = imports::find(shared, program.id(), first.number, &call.admitted).await?;
         let content = BatchDigest::of_all(&first.batch_digests);
         if !shared
             .auth
@@ -95,16 +93,16 @@ pub(crate) async fn import(
     };
     let stream = Stream {
         program: program.id(),
-        opened_ms: imports::state(&shared, &admitted).await?.now_ms,
-        shared,
+        opened_ms: imports::ledger_ms(shared, &admitted).await?,
+        shared: shared.clone(),
         purpose,
         admitted,
     };
-    let start = (stream, requests, Some(batch));
+    let start = (stream, request, Some(batch));
     let responses = try_unfold(start, |(mut stream, mut requests, first)| async move {
         let batch = match first {
             Some(batch) => batch,
-            None => match requests.try_next().await.map_err(admission::with_reason)? {
+            None => match requests.message().await.map_err(admission::with_reason)? {
                 Some(mut request) => take_rows(&mut request),
                 None => return Ok(None),
             },
@@ -112,17 +110,30 @@ pub(crate) async fn import(
         let response = stream.answer(batch).await?;
         Ok(Some((response, (stream, requests, None))))
     });
-    let heartbeat = || ImportRowsResponse {
-        is_heartbeat: true,
-        ..ImportRowsResponse::default()
-    };
-    Ok(super::with_heartbeats(responses.boxed(), heartbeat, env))
+    Ok(with_heartbeats(responses.boxed(), env))
 }
 
-fn take_rows(request: &mut ImportHolderRowsRequest) -> Batch {
+fn with_heartbeats(
+    responses: Responses<ImportRowsResponse>,
+    env: Env,
+) -> Responses<ImportRowsResponse> {
+    let responses = unfold((responses, env), move |(mut responses, env)| async move {
+        let interval = limits::REGISTER_HEARTBEAT_INTERVAL;
+        let response = match env.timeout(interval, responses.next()).await {
+            Ok(response) => response?,
+            Err(_silent) => Ok(ImportRowsResponse {
+                is_heartbeat: true,
+                ..ImportRowsResponse::default()
+            }),
+        };
+        Some((response, (responses, env)))
+    });
+    responses.boxed()
+}
+
+fn take_rows(request: &mut ImportRowsRequest) -> Batch {
     let rows = std::mem::take(&mut request.rows).into_iter();
-    let rows = rows.map(|it| Sent::new(it.line, it.citizen, (it.values, it.additions)));
-    (request.batch, rows.collect())
+    (request.batch, rows.map(Sent::from).collect())
 }
 
 impl Stream {
@@ -136,18 +147,18 @@ impl Stream {
             matches!(self.purpose, Purpose::Write(..)),
         );
         let checked = batch::check(shared, program, sent, |sent, program| {
-            let (values, additions) = (sent.values.0.as_ref(), sent.values.1.as_ref());
+            let (values, additions) = (sent.values.as_ref(), sent.additions.as_ref());
             if is_write {
                 let id = sent.id.as_ref().map(|id| (&*id.scheme, id.number.as_str()));
-                digest.add_with(sent.line, id.unwrap_or_default(), values, additions);
+                digest.add(sent.line, id.unwrap_or_default(), values, additions);
             }
             if sent.line == 0 {
                 let (field, why) = (String::new(), "lines count from 1".to_owned());
                 return Err(FieldError { field, why });
             }
             let none = RowValues::default();
-            Statement::read_with(values.unwrap_or(&none), additions, program)
-                .map(Statement::in_file)
+            RowUpdate::read_with(values.unwrap_or(&none), additions, program)
+                .map(RowUpdate::in_file)
         });
         let Checked {
             map,

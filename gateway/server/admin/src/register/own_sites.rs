@@ -8,7 +8,7 @@ use quorate_proto::{
     admin::RefusedRow,
     ids::{ClassId, SiteCode},
     program::Program,
-    register::{Entitlement, statement::Statement},
+    register::{Entitlement, update::RowUpdate},
     shard_map::ShardMap,
 };
 use tonic::Status;
@@ -46,7 +46,7 @@ pub(super) async fn refuse_closed(
         let Some(effect) = planned.effect.filter(|effect| !is_over(&effect.after())) else {
             continue;
         };
-        let (before, after) = (Statement::of(effect.before), Statement::of(effect.after()));
+        let (before, after) = (RowUpdate::of(effect.before), RowUpdate::of(effect.after()));
         let is_new = |site: SiteCode| before.sites().all(|own| own != site);
         if after.sites().filter(is_closed).any(is_new) {
             lines.insert(planned.line);

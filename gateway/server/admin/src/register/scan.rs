@@ -8,18 +8,19 @@ use quorate_gateway_api::{parse, service::Shared};
 use quorate_gateway_view::directory::Target;
 use quorate_proto::{
     admin::{
-        ClassCount, CountRegisterRequest, CountRegisterResponse, EndLackingRequest, FlaggedSlip,
-        RegisterImport, UndoImportRequest, count_register_request::Only,
+        ClassCount, CountRegisterRequest, CountRegisterResponse, EndLackingRequest,
+        EndLackingResponse, FlaggedSlip, RegisterImport, UndoImportRequest, UndoImportResponse,
+        count_register_request::Only,
     },
-    command::GatewayCommand,
+    command::CommandBody,
     ids::{ProgramId, RingPosition},
-    limits::CORRECTION_TEXT_BYTES_MAX,
+    limits::{CORRECTION_TEXT_BYTES_MAX, PAGE_ROWS_MAX},
     program::Program,
     query::Query,
     register::{
         import::{Cursor, Import, Stamp, State, Step},
         scan::{self, Job, Scan, Scanned},
-        statement::SchemeTag,
+        update::SchemeTag,
     },
     time::{parse_date, timestamp},
 };
@@ -39,11 +40,12 @@ enum Mode {
 
 pub(crate) async fn count(
     shared: &Shared,
-    request: &CountRegisterRequest,
-    admitted: &Admitted,
+    request: CountRegisterRequest,
+    call: Unrecorded,
 ) -> Result<CountRegisterResponse, Status> {
+    let admitted = &call.admitted;
     let map = shared.shard_map(admitted.deadline).await?;
-    let program = super::numbered_program(&map, &request.program)?;
+    let program = super::program(&map, &request.program)?;
     let find = |number| imports::find(shared, program.id(), number, admitted);
     let job = match &request.only {
         None => Job::Count,
@@ -56,7 +58,14 @@ pub(crate) async fn count(
         Some(Only::LackingIn(number)) => Job::EndLacking(find(*number).await?.stamp()),
         Some(Only::UndoneWith(number)) => {
             let import = find(*number).await?;
-            let others = imports::newest(shared, program.id(), admitted).await?;
+            let others = imports::read(
+                shared,
+                Some(program.id()),
+                u32::MAX,
+                PAGE_ROWS_MAX,
+                admitted,
+            )
+            .await?;
             let allowed =
                 import.check_undo(&others.imports, map.view().cluster_version, others.now_ms);
             allowed.map_err(|why| errors::invalid("undone_with", why))?;
@@ -102,21 +111,23 @@ pub(crate) async fn count(
 
 pub(crate) async fn end_lacking(
     shared: &Shared,
-    request: &EndLackingRequest,
+    request: EndLackingRequest,
     call: Unrecorded,
-) -> Result<RegisterImport, Status> {
+) -> Result<EndLackingResponse, Status> {
     let import = (&*request.program, request.number);
-    work(shared, import, Step::EndLacking, "", call).await
+    let import = Some(work(shared, import, Step::EndLacking, "", call).await?);
+    Ok(EndLackingResponse { import })
 }
 
 pub(crate) async fn undo(
     shared: &Shared,
-    request: &UndoImportRequest,
+    request: UndoImportRequest,
     call: Unrecorded,
-) -> Result<RegisterImport, Status> {
+) -> Result<UndoImportResponse, Status> {
     let reason = parse::line("reason", &request.reason, CORRECTION_TEXT_BYTES_MAX)?;
     let import = (&*request.program, request.number);
-    work(shared, import, Step::Undo, &reason, call).await
+    let import = Some(work(shared, import, Step::Undo, &reason, call).await?);
+    Ok(UndoImportResponse { import })
 }
 
 /// Begins the walk of this step unless it is under way, and continues it.
@@ -128,7 +139,7 @@ async fn work(
     call: Unrecorded,
 ) -> Result<RegisterImport, Status> {
     let map = shared.shard_map(call.admitted.deadline).await?;
-    let program = super::numbered_program(&map, program)?;
+    let program = super::program(&map, program)?;
     let id = program.id();
     let mut import = imports::find(shared, id, number, &call.admitted).await?;
     let is_under_way = matches!(
@@ -146,7 +157,7 @@ async fn work(
     };
     let (cursor, job) = match (step, import.state) {
         (Step::EndLacking, State::Ending(cursor)) => {
-            let now_ms = imports::state(shared, &admitted).await?.now_ms;
+            let now_ms = imports::ledger_ms(shared, &admitted).await?;
             let open = import.check_open(map.view().history(), now_ms);
             open.map_err(|why| errors::invalid("number", why))?;
             (cursor, Job::EndLacking(import.stamp()))
@@ -194,17 +205,10 @@ async fn walk(
     let mut scanned = Scanned::default();
     loop {
         let (target, started) = (Target::Position(scan.from), env.monotonic());
+        let (query, command) = (Query::ScanRegister(scan), CommandBody::ScanRegister(scan));
         let page = match mode {
-            Mode::Count => {
-                shared
-                    .read(target, Query::ScanRegister(scan), deadline)
-                    .await
-            }
-            Mode::Change => {
-                shared
-                    .write(target, GatewayCommand::ScanRegister(scan), None, deadline)
-                    .await
-            }
+            Mode::Count => shared.read(target, query, deadline).await,
+            Mode::Change => shared.write(target, command, None, deadline).await,
         };
         scanned.add(page?.answer);
         match scanned.next {

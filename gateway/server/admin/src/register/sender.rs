@@ -13,15 +13,14 @@ use quorate_gateway_router::{
     retry::Failure,
 };
 use quorate_proto::{
-    command::GatewayCommand,
+    command::CommandBody,
     ids::{CitizenKey, ProgramId},
     limits::REGISTER_ROWS_PER_COMMAND_MAX,
     outcome::CommandErrorKind,
     query::Query,
     register::{
-        Entitlement, ImportOutcome, ImportRegisterRows, RowChange, RowOutcome, SetRegisterRow,
         import::{self, ImportRows, RowEffects, Stamp},
-        statement::RowEffect,
+        update::RowEffect,
     },
     shard_map::ShardMap,
 };
@@ -57,8 +56,6 @@ pub(super) enum Job {
     /// Asks what the rows would do.
     Plan(Stamp),
     Write(Stamp),
-    /// Writes rows of this date, Unix milliseconds, as every cluster version can. Their effects only say whether they changed.
-    Unnumbered(i64),
 }
 
 /// Returns when this gateway has not rejected a terminal for a while.
@@ -143,19 +140,9 @@ impl Sender<'_> {
                 planned.await?.answer.rows
             }
             Job::Write(stamp) => {
-                let command = GatewayCommand::ImportRows(with(stamp));
+                let command = CommandBody::ImportRows(with(stamp));
                 let written = shards.write::<RowEffects>(target, &command, deadline);
                 written.await?.answer.rows
-            }
-            Job::Unnumbered(dated_ms) => {
-                let command = GatewayCommand::ImportRegisterRows(ImportRegisterRows {
-                    program,
-                    dated_ms,
-                    rows: rows.map(|it| (it.citizen, it.statement.values)).collect(),
-                });
-                let written = shards.write::<ImportOutcome>(target, &command, deadline);
-                let changes = written.await?.answer.changes.into_iter();
-                changes.map(|change| change.map(bare_effect)).collect()
             }
         })
     }
@@ -191,20 +178,8 @@ impl Sender<'_> {
                 shards.read_about(record, query, deadline).await?.answer
             }
             Job::Write(stamp) => {
-                let command = |citizen| GatewayCommand::ImportRows(alone(stamp, citizen));
+                let command = |citizen| CommandBody::ImportRows(alone(stamp, citizen));
                 shards.write_about(record, command, deadline).await?.answer
-            }
-            Job::Unnumbered(dated_ms) => {
-                let command = |citizen| {
-                    GatewayCommand::SetRegisterRow(SetRegisterRow {
-                        citizen,
-                        program,
-                        entitlement: row.row.statement.values,
-                        dated_ms: Some(dated_ms),
-                    })
-                };
-                let written = shards.write_about::<RowOutcome>(record, command, deadline);
-                return Ok(bare_effect(written.await?.answer.change));
             }
         };
         let effect = effects.rows.pop().flatten();
@@ -236,16 +211,6 @@ impl Sender<'_> {
             }
             env.sleep(limits::REGISTER_PAUSE).await;
         }
-    }
-}
-
-fn bare_effect(change: RowChange) -> RowEffect {
-    RowEffect {
-        change,
-        before: Entitlement::default(),
-        stated: None,
-        was_endable: false,
-        is_repeated: false,
     }
 }
 

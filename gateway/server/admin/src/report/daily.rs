@@ -2,11 +2,12 @@
 
 use std::{collections::VecDeque, sync::Arc};
 
-use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_gateway_access::errors;
 use quorate_gateway_api::{
     answers,
     parse::{self, dates},
+    service::Shared,
 };
 use quorate_proto::{
     admin::{DailyCounts, ExceptionCount, ProductCount, ReportDailyRequest, ReportDailyResponse},
@@ -20,14 +21,14 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::Report;
-use crate::limits;
+use crate::{Responses, Unrecorded, limits};
 
 /// As yyyymmdd: the end of the calendar.
 const LAST_DATE: u32 = 99_991_231;
 
 /// Which days of which program.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct Days {
+struct Days {
     program: ProgramId,
     /// As yyyymmdd, inclusive.
     first: u32,
@@ -35,7 +36,7 @@ pub(crate) struct Days {
 }
 
 impl Days {
-    pub(crate) fn read(message: &ReportDailyRequest, map: &ShardMap) -> Result<Days, Status> {
+    fn read(message: &ReportDailyRequest, map: &ShardMap) -> Result<Days, Status> {
         let program = parse::program(map, &message.program)?.id();
         let date = |field, text: &str, open| match text {
             "" => Ok(open),
@@ -57,17 +58,20 @@ impl Days {
 }
 
 /// Ends with the last day, or with the first error.
-pub(crate) fn daily(
-    report: Arc<Report>,
-    days: Days,
-) -> impl Stream<Item = Result<ReportDailyResponse, Status>> + Send + 'static {
+pub(crate) async fn daily(
+    shared: &Arc<Shared>,
+    request: ReportDailyRequest,
+    call: Unrecorded,
+) -> Result<Responses<ReportDailyResponse>, Status> {
+    let report = Report::begin(shared, call, &format!("program {}", request.program)).await?;
+    let days = Days::read(&request, &report.map)?;
     let shards = report.shards();
     let page_rows = limits::DAY_ROWS_HELD / shards.len().max(1);
     let page_rows = page_rows.clamp(limits::DAY_PAGE_ROWS_MIN, PAGE_ROWS_MAX as usize);
     // At most PAGE_ROWS_MAX.
     let rows_max = page_rows as u32;
     let start = (report, Merge::new(shards.len()));
-    stream::try_unfold(start, move |(report, mut merge)| async move {
+    let pages = stream::try_unfold(start, move |(report, mut merge)| async move {
         loop {
             refill(&report, days, rows_max, &mut merge).await?;
             let rows = merge.take(PAGE_ROWS_MAX as usize);
@@ -85,7 +89,8 @@ pub(crate) fn daily(
                 return Ok(None);
             }
         }
-    })
+    });
+    Ok(pages.boxed())
 }
 
 /// Reads the next page of every shard without rows here.

@@ -2,11 +2,15 @@
 
 use std::sync::Arc;
 
-use futures_util::{Stream, TryStreamExt as _};
+use futures_util::{StreamExt as _, TryStreamExt as _};
 use prost_types::Timestamp;
 use quorate_gateway_access::errors;
+use quorate_gateway_api::service::Shared;
 use quorate_proto::{
-    admin::{IrregularSale, OverQuotaSale, ReportIrregularResponse, ReportOverQuotaResponse},
+    admin::{
+        IrregularSale, OverQuotaSale, ReportIrregularRequest, ReportIrregularResponse,
+        ReportOverQuotaRequest, ReportOverQuotaResponse,
+    },
     query::{Query, TimeRange},
     shard_map::ShardMap,
     site::SiteProfile,
@@ -17,15 +21,13 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::Report;
+use crate::{Responses, Unrecorded};
 
 /// A line of a sale with its site, if that was imported.
 type Row = (Option<SiteProfile>, ListedSale);
 
 /// When the sales of a report were made.
-pub(crate) fn read_range(
-    from: Option<Timestamp>,
-    to: Option<Timestamp>,
-) -> Result<TimeRange, Status> {
+fn read_range(from: Option<Timestamp>, to: Option<Timestamp>) -> Result<TimeRange, Status> {
     let read = |field, time: &Option<Timestamp>, open| match time {
         None => Ok(open),
         Some(time) => {
@@ -46,38 +48,46 @@ pub(crate) fn read_range(
 }
 
 /// Lines beyond the ration, and slips that await confirmation.
-pub(crate) fn over_quota(
-    report: Arc<Report>,
-    sold: TimeRange,
-) -> impl Stream<Item = Result<ReportOverQuotaResponse, Status>> + Send + 'static {
+pub(crate) async fn over_quota(
+    shared: &Arc<Shared>,
+    request: ReportOverQuotaRequest,
+    call: Unrecorded,
+) -> Result<Responses<ReportOverQuotaResponse>, Status> {
+    let sold = read_range(request.from, request.to)?;
+    let report = Report::begin(shared, call, "all sites").await?;
     let pages = report
         .clone()
         .rows::<Row>(move |page| Query::OverQuota { sold, page });
-    pages.map_ok(move |(_, rows)| {
+    let pages = pages.map_ok(move |(_, rows)| {
         let sales = rows
             .into_iter()
             .map(|row| message(report.with_site_name(row), &report.map));
         ReportOverQuotaResponse {
             sales: sales.collect(),
         }
-    })
+    });
+    Ok(pages.boxed())
 }
 
 /// Lines that would have been denied online.
-pub(crate) fn irregular(
-    report: Arc<Report>,
-    sold: TimeRange,
-) -> impl Stream<Item = Result<ReportIrregularResponse, Status>> + Send + 'static {
+pub(crate) async fn irregular(
+    shared: &Arc<Shared>,
+    request: ReportIrregularRequest,
+    call: Unrecorded,
+) -> Result<Responses<ReportIrregularResponse>, Status> {
+    let sold = read_range(request.from, request.to)?;
+    let report = Report::begin(shared, call, "all sites").await?;
     let pages = report
         .clone()
         .rows::<Row>(move |page| Query::Irregular { sold, page });
-    pages.map_ok(move |(_, rows)| {
+    let pages = pages.map_ok(move |(_, rows)| {
         let sales = rows.into_iter();
         let sales = sales.filter_map(|row| irregular_message(row, &report.map));
         ReportIrregularResponse {
             sales: sales.collect(),
         }
-    })
+    });
+    Ok(pages.boxed())
 }
 
 impl Report {

@@ -6,20 +6,17 @@ use std::{
     sync::Arc,
 };
 
-use futures_util::{
-    StreamExt as _, TryStreamExt as _,
-    stream::{self, BoxStream},
-};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use quorate_gateway_access::errors;
-use quorate_gateway_api::parse::dates;
-use quorate_gateway_view::{directory::Target, versions::Feature};
+use quorate_gateway_api::{parse::dates, service::Shared};
+use quorate_gateway_view::directory::Target;
 use quorate_proto::{
     actor,
     admin::{HelpDeskDay, ReportHelpDeskRequest, ReportHelpDeskResponse},
     audit::POSITION,
     desk::{DeskAction, DeskDay},
-    limits::{PAGE_ROWS_MAX, TIME_MS_MAX},
-    query::{Page, PageRequest, Query},
+    limits::TIME_MS_MAX,
+    query::{Page, Query},
     shard_map::ShardMap,
     time::LocalDay,
     v1::Line,
@@ -27,12 +24,15 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::Report;
+use crate::{Responses, Unrecorded, pages};
 
 /// Ends with the last day, or with the first error.
 pub(crate) async fn help_desk(
-    report: Arc<Report>,
-    request: &ReportHelpDeskRequest,
-) -> Result<BoxStream<'static, Result<ReportHelpDeskResponse, Status>>, Status> {
+    shared: &Arc<Shared>,
+    request: ReportHelpDeskRequest,
+    call: Unrecorded,
+) -> Result<Responses<ReportHelpDeskResponse>, Status> {
+    let report = Report::begin(shared, call, "all operators").await?;
     let day = |field, text: &str, default_ms| match text {
         "" => Ok(LocalDay::of_utc(default_ms)),
         text => dates::date(field, text).map(LocalDay::from),
@@ -54,10 +54,7 @@ pub(crate) async fn help_desk(
             let Some(after) = after else {
                 return Ok(None);
             };
-            let page = PageRequest {
-                after,
-                rows_max: PAGE_ROWS_MAX,
-            };
+            let page = pages::request(after);
             let read = report.shared.read(
                 Target::Position(POSITION),
                 Query::DeskDays { first, last, page },
@@ -89,9 +86,6 @@ async fn portal_days(
     first: LocalDay,
     last: LocalDay,
 ) -> Result<VecDeque<DeskDay>, Status> {
-    if !Feature::Portals.is_on(&report.map) {
-        return Ok(VecDeque::new());
-    }
     let query = move |page| Query::PortalDays { first, last, page };
     let mut pages = report.clone().rows::<DeskDay>(query).boxed();
     let mut sums = BTreeMap::new();

@@ -2,32 +2,40 @@
 
 use std::{future, sync::Arc};
 
-use futures_util::{
-    StreamExt as _, TryStreamExt as _,
-    stream::{self, BoxStream},
+use futures_util::{StreamExt as _, TryStreamExt as _};
+use quorate_gateway_api::service::{
+    Shared,
+    statements::{self, Wanted},
 };
-use quorate_gateway_api::service::statements::{self, Wanted};
-use quorate_proto::{admin::ReportSitesResponse, books::StockStatement};
+use quorate_proto::{
+    admin::{ReportSitesRequest, ReportSitesResponse},
+    books::StockStatement,
+};
 use tonic::Status;
 
 use super::Report;
+use crate::{Responses, Unrecorded, pages};
 
 /// Ends with the last site, or with the first error.
-pub(crate) fn sites(
-    report: Arc<Report>,
-    wanted: Wanted,
-) -> BoxStream<'static, Result<ReportSitesResponse, Status>> {
+pub(crate) async fn sites(
+    shared: &Arc<Shared>,
+    request: ReportSitesRequest,
+    call: Unrecorded,
+) -> Result<Responses<ReportSitesResponse>, Status> {
+    let (site, subject) = super::site_or_all(&request.site_code)?;
+    let report = Report::begin(shared, call, &subject).await?;
+    let period = request.period.unwrap_or_default();
+    let wanted = Wanted::read(shared, &period, site, report.deadline()).await?;
     let scope = wanted.scope;
     let pages = if let Some(site) = scope.site {
-        let start = (report, wanted, Some(Vec::new()));
-        let pages = stream::try_unfold(start, move |(report, wanted, after)| async move {
-            let Some(after) = after else {
-                return Ok(None);
-            };
-            let page = wanted.page_of(&report.shared, site, after, report.deadline());
-            let page = page.await?;
-            let next = Some(page.next).filter(|next| !next.is_empty());
-            Ok(Some((page.rows, (report, wanted, next))))
+        let wanted = Arc::new(wanted);
+        let pages = pages::all(move |page| {
+            let (report, wanted) = (report.clone(), wanted.clone());
+            async move {
+                wanted
+                    .page_of(&report.shared, site, page.after, report.deadline())
+                    .await
+            }
         });
         pages.boxed()
     } else {
@@ -37,8 +45,8 @@ pub(crate) fn sites(
             .map_ok(move |(_, rows)| wanted.lines(&rows, &report.map))
             .boxed()
     };
-    pages
+    let pages = pages
         .try_filter(|lines| future::ready(!lines.is_empty()))
-        .map_ok(|lines| ReportSitesResponse { lines })
-        .boxed()
+        .map_ok(|lines| ReportSitesResponse { lines });
+    Ok(pages.boxed())
 }

@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use futures_util::{StreamExt as _, TryStreamExt as _, stream::BoxStream};
+use futures_util::{StreamExt as _, TryStreamExt as _};
 use quorate_gateway_access::errors;
-use quorate_gateway_api::service::stock;
+use quorate_gateway_api::service::{Shared, stock};
 use quorate_proto::{
-    admin::{self, ReportUnsettledResponse},
+    admin::{self, ReportUnsettledRequest, ReportUnsettledResponse},
     books::UnsettledSale,
-    ids::SiteCode,
     query::Query,
     shard_map::ShardMap,
     time::timestamp,
@@ -16,12 +15,16 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::Report;
+use crate::{Responses, Unrecorded};
 
 /// Those of one site, or of all. Ends with the last shard, or with the first error.
 pub(crate) async fn unsettled(
-    report: Arc<Report>,
-    site: Option<SiteCode>,
-) -> Result<BoxStream<'static, Result<ReportUnsettledResponse, Status>>, Status> {
+    shared: &Arc<Shared>,
+    request: ReportUnsettledRequest,
+    call: Unrecorded,
+) -> Result<Responses<ReportUnsettledResponse>, Status> {
+    let (site, subject) = super::site_or_all(&request.site_code)?;
+    let report = Report::begin(shared, call, &subject).await?;
     // A mistyped code would give an empty report.
     if let Some(code) = site {
         let found = stock::find(&report.shared, code, report.deadline()).await?;

@@ -98,7 +98,7 @@ fn is_superseded(it: &GatewaySighting, all: &[&GatewaySighting], now_ms: i64) ->
     let is_successor = |other: &GatewaySummary| {
         other.started_ms > summary.started_ms && since(other.started_ms, now_ms) <= earliest
     };
-    // It runs again, but reports nothing: as an earlier release.
+    // It runs again, but has not reported yet.
     let is_mute = namesakes.clone().any(|other| other.connected)
         && !processes.clone().any(|other| other.connected);
     !is_running(it) && (is_mute || processes.flat_map(|other| &other.summary).any(is_successor))

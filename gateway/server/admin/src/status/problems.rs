@@ -6,7 +6,6 @@ mod placement;
 
 use std::{collections::BTreeMap, time::Duration};
 
-use jiff::Timestamp;
 use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     activity::LATENCY_BOUNDS_US,
@@ -139,15 +138,13 @@ impl Added<'_> {
 
 impl Found {
     fn add(&mut self, kind: Kind, runbook: &str, detail: impl Into<String>) -> Added<'_> {
-        let index = self.0.len();
-        self.0.push(Problem {
+        Added(self.0.push_mut(Problem {
             kind: kind.into(),
             selling: Selling::Yes.into(),
             detail: detail.into(),
             remedy: String::new(),
             runbook: runbook.to_owned(),
-        });
-        Added(&mut self.0[index])
+        }))
     }
 
     /// What a sound cluster needs in order to sell.
@@ -349,18 +346,12 @@ impl Found {
         }
     }
 
-    fn in_gateways(
-        &mut self,
-        Gateways {
-            list,
-            others_unknown,
-            ..
-        }: &Gateways,
-    ) {
+    fn in_gateways(&mut self, gateways: &Gateways) {
+        let list = &gateways.list;
         let may_sell = |it: &GatewayStatus| {
             !it.public && matches!(it.state(), GatewayState::Ready | GatewayState::Connected)
         };
-        let selling = match (list.iter().any(may_sell), others_unknown) {
+        let selling = match (list.iter().any(may_sell), gateways.others_unknown) {
             (true, _) => Selling::Yes,
             (false, true) => Selling::Unknown,
             (false, false) => Selling::No,
@@ -380,14 +371,12 @@ impl Found {
             self.add(Kind::GatewayNotReady, "QuorateGatewayCannotSell", detail)
                 .limits(selling);
         }
-        let refuses = |it: &&GatewayStatus| {
-            it.admission
-                .iter()
-                .any(|it| it.connections_refused_recently > 0)
+        let names_of = |is_wanted: fn(&GatewayStatus) -> bool| {
+            let wanted = list.iter().filter(|gateway| is_wanted(gateway));
+            let names: Vec<_> = wanted.map(|gateway| distinct_name(gateway, list)).collect();
+            (!names.is_empty()).then(|| listed(names))
         };
-        let mut full = list.iter().filter(refuses).peekable();
-        if full.peek().is_some() {
-            let names = listed(full.map(|it| distinct_name(it, list)));
+        if let Some(names) = names_of(refuses_connections) {
             let detail =
                 format!("connections are refused at {names}, so some counters sell unchecked");
             self.add(
@@ -398,18 +387,8 @@ impl Found {
             .limits(Selling::Partly)
             .remedy("add a gateway, or raise `connections_max`");
         }
-        let mut gone = list
-            .iter()
-            .filter(|it| {
-                it.state() == GatewayState::Gone
-                    && Duration::from_millis(it.gone_ms) < limits::GONE_GATEWAY_PROBLEM_TIME
-            })
-            .peekable();
-        if gone.peek().is_some() {
-            let detail = format!(
-                "no node has contact with {}",
-                listed(gone.map(|it| distinct_name(it, list)))
-            );
+        if let Some(names) = names_of(has_just_gone) {
+            let detail = format!("no node has contact with {names}");
             self.add(Kind::GatewayGone, "QuorateGatewayDown", detail)
                 .remedy("start the gateway again; if it runs, check its network");
         }
@@ -534,6 +513,16 @@ impl Found {
     }
 }
 
+fn refuses_connections(gateway: &GatewayStatus) -> bool {
+    let mut admission = gateway.admission.iter();
+    admission.any(|counts| counts.connections_refused_recently > 0)
+}
+
+fn has_just_gone(gateway: &GatewayStatus) -> bool {
+    gateway.state() == GatewayState::Gone
+        && Duration::from_millis(gateway.gone_ms) < limits::GONE_GATEWAY_PROBLEM_TIME
+}
+
 /// The name of a gateway, with its host if others have the same name, as the pods of a Deployment do.
 fn distinct_name(gateway: &GatewayStatus, all: &[GatewayStatus]) -> String {
     let GatewayStatus { name, host, .. } = gateway;
@@ -578,8 +567,7 @@ fn fault_of(report: &StatusResponse) -> (Kind, &'static str) {
 
 /// Whether the rule in force allows anybody to buy.
 fn is_open(program: &Program, now_ms: i64) -> bool {
-    let now = Timestamp::from_millisecond(now_ms).unwrap_or_default();
-    let today = program.zone().to_datetime(now).date();
+    let today = crate::register::day(program, now_ms);
     let rule = program.rule_at(now_ms).filter(|rule| !rule.closed);
     rule.is_some_and(|rule| match rule.window {
         WindowKind::FixedDates { first, last } => (first..=last).contains(&today),

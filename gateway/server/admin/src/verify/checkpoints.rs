@@ -7,14 +7,14 @@ use quorate_gateway_api::service::Shared;
 use quorate_gateway_router::dispatch::Answered;
 use quorate_proto::{
     cluster::{SettingChange, ShardInfo},
-    command::GatewayCommand,
+    command::CommandBody,
     ids::ShardId,
     internal::{KeepCheckpointsRequest, ShardCheckpoint},
     shard_map::ShardMap,
 };
 
 use super::state::{Checkpoints, Verification};
-use crate::{limits, program};
+use crate::{deferred, limits, settings};
 
 /// Begins a verification: writes the checkpoints of all shards. Does so again if one is split meanwhile.
 pub(super) async fn begin(shared: &Shared, map: Arc<ShardMap>, deadline: Duration) -> Verification {
@@ -46,14 +46,13 @@ pub(super) async fn write(
     shard: ShardId,
     deadline: Duration,
 ) -> Result<u64, String> {
-    let now = shared.env().monotonic();
-    let deadline = now + limits::CHECKPOINT_TIMEOUT.min(deadline.saturating_sub(now) / 3);
+    let deadline = deferred::step_deadline(shared, limits::CHECKPOINT_TIMEOUT, deadline);
     let log_index = if shard == ShardId::SYSTEM {
-        let decided = program::decide(shared, &SettingChange::Checkpoint, "", deadline).await;
+        let decided = settings::decide(shared, &SettingChange::Checkpoint, "", deadline).await;
         decided.map(|(outcome, _)| outcome.log_index)
     } else {
         let id = shared.env().random_u64();
-        let command = GatewayCommand::Checkpoint { id };
+        let command = CommandBody::Checkpoint { id };
         let written: Result<Answered<()>, _> = shared.write(shard, command, None, deadline).await;
         written.map(|written| written.position.log_index)
     };

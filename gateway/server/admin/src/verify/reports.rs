@@ -5,7 +5,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use futures_util::{Stream, stream};
+use futures_util::{StreamExt as _, stream};
 use quorate_gateway_access::{admission, errors};
 use quorate_gateway_api::service::Shared;
 use quorate_link::Env;
@@ -20,7 +20,7 @@ use super::{
     run::Run,
     state::{LoadError, Loader, Verification},
 };
-use crate::{Admitted, limits};
+use crate::{Admitted, Responses, limits};
 
 type Answer = Result<RunVerificationResponse, Status>;
 
@@ -42,19 +42,20 @@ struct Report {
 struct CallerGone;
 
 /// Continues the verification that the caller has saved, or begins one. It stops when the stream is dropped.
-pub(crate) fn start(
-    shared: Arc<Shared>,
-    saved: Streaming<RunVerificationRequest>,
+pub(crate) async fn start(
+    shared: &Arc<Shared>,
+    request: Streaming<RunVerificationRequest>,
     admitted: Admitted,
-) -> impl Stream<Item = Answer> + Send + 'static {
+) -> Result<Responses<RunVerificationResponse>, Status> {
+    super::refuse_during_restore(shared, &admitted).await?;
     let (answers, mut queue) = mpsc::channel(1);
-    let env = shared.env().clone();
+    let (env, shared) = (shared.env(), shared.clone());
     let _detached = env.spawn("verification", async move {
         // The call counts among those of operators until its end.
         let _admitted = admitted;
-        let _gone = answer(&shared, saved, &answers).await;
+        let _gone = answer(&shared, request, &answers).await;
     });
-    stream::poll_fn(move |context| queue.poll_recv(context))
+    Ok(stream::poll_fn(move |context| queue.poll_recv(context)).boxed())
 }
 
 async fn answer(

@@ -64,7 +64,7 @@ pub fn standings(
 
 /// Says in a repeated answer that its sale was settled since.
 ///
-/// A terminal written against 0.3.0 knows only `undone_at` and the verdict, so these say as much as is true: nothing more may be
+/// A terminal may read only `undone_at` and the verdict, so these say as much as is true: nothing more may be
 /// pumped, and a sale of which nothing was handed over is undone.
 pub fn add_settlement(
     response: &mut v1::RecordResponse,

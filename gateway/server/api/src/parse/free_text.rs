@@ -76,7 +76,6 @@ about_holder! {
     admin::ReplaceCardRequest;
     admin::ReviewLargeSaleRequest: case_number;
     admin::SetHoldRequest;
-    admin::SetRegisterRowRequest;
     admin::SettleSaleRequest: case_number;
 }
 

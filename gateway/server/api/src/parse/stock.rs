@@ -2,7 +2,6 @@
 
 use jiff::tz::TimeZone;
 use quorate_gateway_access::errors;
-use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     ids::RequestId,
     limits::{STOCK_QUANTITY_MAX, STOCK_TEXT_BYTES_MAX},
@@ -18,7 +17,7 @@ use quorate_proto::{
 };
 use tonic::Status;
 
-use super::{dates, line, product, request_id, require_version};
+use super::{dates, line, product, request_id};
 
 pub(crate) fn received(
     message: ReceiveStockRequest,
@@ -92,9 +91,7 @@ pub(crate) fn held_changed(
     let request_id = request_id("request_id", &message.request_id)?;
     let product = product(map, &message.product)?;
     let delta = delta(message.delta, &message.decimal_delta, map.decimals(product))?;
-    let change = StockChangeKind::HeldChanged(product, delta);
-    require_version(map, Feature::HeldStockChanges.since(), "delta")?;
-    Ok((request_id, change))
+    Ok((request_id, StockChangeKind::HeldChanged(product, delta)))
 }
 
 fn delta(units: i32, text: &str, decimals: Decimals) -> Result<i32, Status> {

@@ -8,7 +8,7 @@ use quorate_gateway_access::{
 };
 use quorate_gateway_router::dispatch::Answered;
 use quorate_proto::{
-    command::{GatewayCommand, PutDevice, RevokeDevice},
+    command::{CommandBody, PutDevice, RevokeDevice},
     fleet::{self, SiteCodes},
     ids::SiteCode,
     outcome::{PutDeviceOutcome, RevocationOutcome},
@@ -48,13 +48,13 @@ impl Shared {
         if self.is_blocked(public_key, deadline).await? {
             return Err(key_conflict(KEY_REVOKED));
         }
-        let (device_id, command) = (device.device_id, GatewayCommand::PutDevice(device));
+        let (device_id, command) = (device.device_id, CommandBody::PutDevice(device));
         match self.write(site_code, command, None, deadline).await?.answer {
             // A revocation blocks the key, and then searches the sites. It may have passed this one a moment ago.
             PutDeviceOutcome::Enrolled
                 if matches!(self.is_blocked(public_key, deadline).await, Ok(true)) =>
             {
-                let command = GatewayCommand::RevokeDevice(RevokeDevice {
+                let command = CommandBody::RevokeDevice(RevokeDevice {
                     site_code,
                     device_id,
                     order: RevocationOrder {

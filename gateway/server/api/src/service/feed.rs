@@ -6,7 +6,6 @@ use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
 use quorate_gateway_access::{admission, errors};
-use quorate_gateway_view::versions::Feature;
 use quorate_link::IntegrationRole;
 use quorate_proto::{
     feed::{FeedCursor, FeedPage},
@@ -32,9 +31,6 @@ impl Feed for Services {
         let _permit = shared.admission.admit_operator(&reader.to_string())?;
         shared.admission.ensure_not_busy()?;
         let deadline = shared.admission.deadline(&request, admission::TERMINAL)?;
-        shared
-            .check_version(admission::Call::of(&request).method, deadline)
-            .await?;
         let map = shared.shard_map(deadline).await?;
         if map.view().is_being_restored() {
             return Err(errors::being_restored(shared.env()));
@@ -146,10 +142,6 @@ impl<'m> Reading<'m> {
 
     fn query(&self, shard: ShardId, events_max: u32) -> Query {
         let positions = &self.cursor.positions;
-        if !Feature::Merges.is_on(self.map) {
-            let after = positions.get(&shard).copied().unwrap_or(0);
-            return Query::Feed { after, events_max };
-        }
         let may_have = |(it, _): &(&ShardId, &u64)| **it == shard || self.map.shard(**it).is_none();
         let after = positions.iter().filter(may_have);
         Query::Feeds {

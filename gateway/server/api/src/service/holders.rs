@@ -7,7 +7,6 @@ use quorate_gateway_access::{
     auth::{Person, take_id},
     errors,
 };
-use quorate_gateway_view::versions::Feature;
 use quorate_link::IntegrationRole;
 use quorate_proto::{
     balance::BalanceAnswer,
@@ -108,8 +107,6 @@ async fn read(
     person: &Person,
     deadline: Duration,
 ) -> Result<BalanceAnswer, Status> {
-    let map = shared.shard_map(deadline).await?;
-    parse::require_version(&map, Feature::Balances.since(), "program")?;
     let query = |citizen| Query::Balance(person.query(citizen));
     Ok(shared.read_about(person, query, deadline).await?.answer)
 }

@@ -9,7 +9,7 @@ use quorate_gateway_access::{
 use quorate_gateway_router::dispatch::Answered;
 use quorate_link::ClearId;
 use quorate_proto::{
-    command::{GatewayCommand, RecordSale, VoidSale},
+    command::{CommandBody, RecordSale, VoidSale},
     ids::RequestId,
     outcome::{RecordOutcome, VoidOutcome},
     query::{Page, Query},
@@ -86,7 +86,7 @@ impl Ration for Services {
 
         let command = |citizen| {
             let sale = sale.of(citizen);
-            GatewayCommand::RecordSale(RecordSale { request_id, sale })
+            CommandBody::RecordSale(RecordSale { request_id, sale })
         };
         let recorded = shared
             .write_about(&person, command, request_id, call.deadline)
@@ -149,7 +149,7 @@ impl Ration for Services {
             .await?;
 
         let command = |citizen| {
-            GatewayCommand::VoidSale(VoidSale {
+            CommandBody::VoidSale(VoidSale {
                 request_id,
                 citizen,
                 program: person.record.program,

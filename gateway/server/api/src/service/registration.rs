@@ -3,18 +3,18 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_gateway_access::{
-    admission::{self, Call, LowPriorityCaller, LowPriorityPermit},
+    admission::{self, LowPriorityCaller, LowPriorityPermit},
     auth::{Person, Printed, take_id},
     errors,
 };
 use quorate_link::{ClearId, IntegrationRole};
 use quorate_proto::{
     admin::RowValues,
-    command::GatewayCommand,
+    command::CommandBody,
     portal::{Portal, PortalCall, PortalJob, PortalOutcome, PortalResult},
     program::Program,
     query::Query,
-    register::{Entitlement, HolderAnswer, statement::Statement},
+    register::{Entitlement, HolderAnswer, update::RowUpdate},
     shard_map::ShardMap,
     status::{ErrorReason, to_status},
     v1::{
@@ -115,8 +115,6 @@ impl<'s> Admitted<'s> {
         let deadline = admission.deadline(request, admission::TERMINAL)?;
         let caller = LowPriorityCaller::Portal(&system.name);
         let permit = admission.admit_low_priority(caller, &shared.metrics)?;
-        let method = Call::of(request).method;
-        shared.check_version(method, deadline).await?;
 
         let map = shared.shard_map(deadline).await?;
         let portal = permission(&map, &system.name, parse::program(&map, program)?)?;
@@ -168,7 +166,7 @@ impl<'s> Admitted<'s> {
         values.members = Some(request.members);
         values.until = Some(request.last_day.clone());
         values.feed_reference = Some(request.feed_reference.clone());
-        let read = Statement::read(&values, self.program()?).map_err(|error| {
+        let read = RowUpdate::read(&values, self.program()?).map_err(|error| {
             let field = error.field.replace("until", "last_day");
             errors::invalid(&field, format!("{field}: {}", error.why))
         });
@@ -221,7 +219,7 @@ impl<'s> Admitted<'s> {
 
     async fn send(&self, job: PortalJob) -> Result<PortalOutcome, Status> {
         let command = |citizen| {
-            GatewayCommand::PortalCall(PortalCall {
+            CommandBody::PortalCall(PortalCall {
                 citizen,
                 program: self.portal.program,
                 portal: self.portal.name.clone(),

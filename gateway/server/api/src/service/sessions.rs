@@ -17,7 +17,7 @@ use quorate_gateway_access::{
     lockout::{Access, Purpose},
 };
 use quorate_proto::{
-    command::{CountSession, GatewayCommand},
+    command::{CommandBody, CountSession},
     ids::{DeviceId, SiteCode, SiteType},
     outcome::SessionOutcome,
     query::DeviceAnswer,
@@ -199,7 +199,7 @@ impl Shared {
             return Ok(in_ms(lifetime));
         };
         let lifetime_ms = in_ms(lifetime.min(limits::COUNTED_SESSION_LIFETIME));
-        let command = GatewayCommand::CountSession(CountSession {
+        let command = CommandBody::CountSession(CountSession {
             site_code,
             device_id,
             terminals_max,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use quorate_gateway_access::auth::Person;
 use quorate_proto::{
-    command::{GatewayCommand, SettleSale},
+    command::{CommandBody, SettleSale},
     ids::RequestId,
     sale::{VoidBy, contract::settled_lines},
     v1,
@@ -44,7 +44,7 @@ pub async fn settle(
     let program = parse::program(&map, person.record.program.as_str())?;
     let lines = settled_lines(program, lines).map_err(parse::wrong_lines)?;
     let command = |citizen| {
-        GatewayCommand::SettleSale(SettleSale {
+        CommandBody::SettleSale(SettleSale {
             request_id: ids.own,
             citizen,
             program: program.id(),

@@ -5,7 +5,6 @@ mod lines;
 use std::time::Duration;
 
 use quorate_gateway_access::errors;
-use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     books::{StatementQuery, StatementScope, StockStatement},
     ids::SiteCode,
@@ -72,9 +71,7 @@ impl Wanted {
                 first,
                 last,
                 by_day: request.by_day,
-                program: program
-                    .map(Program::id)
-                    .filter(|_| Feature::StatementsByProgram.is_on(&map)),
+                program: program.map(Program::id),
             },
             program: program.cloned(),
         })

@@ -8,7 +8,7 @@ use futures_util::stream::{BoxStream, try_unfold};
 use quorate_gateway_access::{errors, lockout::Purpose};
 use quorate_gateway_router::dispatch::Answered;
 use quorate_proto::{
-    command::GatewayCommand,
+    command::CommandBody,
     ids::{RequestId, SiteCode},
     limits::PAGE_ROWS_MAX,
     outcome::StockOutcome,
@@ -39,7 +39,7 @@ impl Services {
         let map = shared.shard_map(call.deadline).await?;
         let (request_id, kind) = read(request.into_inner(), &map)?;
         let site_code = call.session.site.code;
-        let command = GatewayCommand::ChangeStock {
+        let command = CommandBody::ChangeStock {
             site_code,
             change: StockChange {
                 request_id,

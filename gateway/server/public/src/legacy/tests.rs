@@ -6,24 +6,16 @@ use quorate_proto::site::SiteState;
 use serde_json::Value;
 
 use super::*;
-use crate::tests::{app, at, frame, site, stock, text};
+use crate::tests::{app, at, change, shop, site, stock, text};
 
 /// Boseung pharmacy as recorded on 10 March 2020, one that has reported nothing, one without coordinates, and one that
 /// has stopped selling, with coordinates in whole degrees.
 fn sites() -> Arc<App> {
-    let mut boseung = site(
-        "11841176",
-        "서울특별시 용산구 우사단로4길 42-1, 1층 (보광동)",
-        Some((37.5312488, 126.9990657)),
-        Some(stock(1, 0)),
-    );
+    let address = "서울특별시 용산구 우사단로4길 42-1, 1층 (보광동)";
+    let mut boseung = shop("11841176", address, (37.5312488, 126.9990657), 1);
     boseung.profile.name = "보승약국".into();
-    let silent = site(
-        "12345678",
-        "서울특별시 용산구 보광로 100 (보광동)",
-        Some((37.5320, 126.9995)),
-        None,
-    );
+    let address = "서울특별시 용산구 보광로 100 (보광동)";
+    let silent = site("12345678", address, Some((37.5320, 126.9995)), None);
     let nowhere = site("2000", "경북 고령군 쌍림면", None, Some(stock(50, 0)));
     let mut stopped = stock(70, 0);
     stopped.sales_stopped = true;
@@ -36,6 +28,10 @@ fn get(app: &App, path: &str, query: &str) -> String {
     assert_eq!(answer.status, StatusCode::OK, "{path}?{query}");
     assert_eq!(answer.headers["content-type"], "application/json");
     text(answer)
+}
+
+fn get_json(app: &App, path: &str, query: &str) -> Value {
+    serde_json::from_str(&get(app, path, query)).unwrap()
 }
 
 /// The answers of 2020, byte for byte. Apps depend on every detail.
@@ -75,7 +71,7 @@ fn a_suspended_site_is_on_break() {
         suspended("SILENT", None),
     ]);
     for (path, rows) in [("/storesByGeo/json", "stores"), ("/sales/json", "sales")] {
-        let answer: Value = serde_json::from_str(&get(&app, path, "lat=37.5&lng=127")).unwrap();
+        let answer = get_json(&app, path, "lat=37.5&lng=127");
         for row in 0..2 {
             assert_eq!(answer[rows][row]["remain_stat"], "break", "{path}");
         }
@@ -112,8 +108,7 @@ fn errors_have_the_format_of_2020() {
 fn the_page_is_a_string_and_pages_after_the_last_are_empty() {
     let many = (0..1203).map(|n| site(&format!("{n:05}"), "서울 중구", None, None));
     let app = app(many.collect());
-    let page =
-        |query: &str| -> Value { serde_json::from_str(&get(&app, "/sales/json", query)).unwrap() };
+    let page = |query: &str| get_json(&app, "/sales/json", query);
     let last = page("page=3&perPage=100");
     assert_eq!(last["page"], "3");
     assert_eq!(
@@ -135,7 +130,7 @@ fn the_nearest_come_first_and_the_default_place_is_the_city_hall() {
     let far = site("FAR", "서울 중구", Some((37.60, 126.99)), None);
     let app = app(vec![near, nearer, far]);
     let codes = |query: &str| -> Vec<String> {
-        let found: Value = serde_json::from_str(&get(&app, "/storesByGeo/json", query)).unwrap();
+        let found = get_json(&app, "/storesByGeo/json", query);
         let stores = found["stores"].as_array().unwrap();
         assert_eq!(found["count"], stores.len());
         stores
@@ -152,12 +147,7 @@ fn the_nearest_come_first_and_the_default_place_is_the_city_hall() {
 fn a_province_alone_finds_nothing() {
     let app = sites();
     for address in ["서울특별시", "서울", "", " ", "부산광역시"] {
-        let found: Value = serde_json::from_str(&get(
-            &app,
-            "/storesByAddr/json",
-            &format!("address={address}"),
-        ))
-        .unwrap();
+        let found = get_json(&app, "/storesByAddr/json", &format!("address={address}"));
         assert_eq!(found["address"], address);
         assert_eq!(
             (&found["count"], &found["stores"]),
@@ -171,7 +161,7 @@ fn sales_change_the_level_and_the_time() {
     let place = Some((37.5665, 126.978));
     let app = app(vec![site("A", "서울 중구", place, Some(stock(100, 0)))]);
     let level = || -> (String, String) {
-        let found: Value = serde_json::from_str(&get(&app, "/storesByGeo/json", "")).unwrap();
+        let found = get_json(&app, "/storesByGeo/json", "");
         let store = &found["stores"][0];
         let text = |name: &str| store[name].as_str().unwrap().to_owned();
         (text("remain_stat"), text("created_at"))
@@ -182,13 +172,8 @@ fn sales_change_the_level_and_the_time() {
         stock.updated_at_ms = at(time);
         site("A", "서울 중구", place, Some(stock))
     };
-    app.snapshot.apply(&frame(
-        1,
-        false,
-        vec![now(98, 0, "2020-03-11T09:05:01.900")],
-    ));
+    change(&app, [now(98, 0, "2020-03-11T09:05:01.900")]);
     assert_eq!(level(), ("some".into(), "2020/03/11 09:00:00".into()));
-    app.snapshot
-        .apply(&frame(1, false, vec![now(98, 80, "2020-03-11T09:06:00")]));
+    change(&app, [now(98, 80, "2020-03-11T09:06:00")]);
     assert_eq!(level().0, "few");
 }

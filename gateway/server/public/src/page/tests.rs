@@ -4,56 +4,36 @@ use std::{fs, path::Path, sync::Arc};
 
 use http::StatusCode;
 use quorate_gateway_http::headers;
-use quorate_proto::internal::SiteFrame;
+use quorate_proto::site::SiteState;
 
 use super::*;
-use crate::tests::{app, at, frame, site, stock, text};
+use crate::tests::{app, assert_has, at, change_at, header, shop, site, stock, text};
 
 const NEAR: &str = "near=37.513,126.942";
 
 /// Two shops with stock, one without, on a street in Seoul; and two quarters with the same name elsewhere.
 fn shops() -> Arc<App> {
-    let mut few = site(
-        "1",
-        "서울특별시 동작구 노량진로 152 (노량진동)",
-        Some((37.5134, 126.9427)),
-        Some(stock(12, 0)),
-    );
+    let address = "서울특별시 동작구 노량진로 152 (노량진동)";
+    let mut few = shop("1", address, (37.5134, 126.9427), 12);
     few.profile.name = "<b>메디팜</b>약국".into();
     few.notice = "13:00부터 & 선착순".into();
-    let at = |code, address, place, units| site(code, address, Some(place), Some(stock(units, 0)));
+    let sold_out = "서울 동작구 노량진로 166 (노량진동)";
+    let donghae = "강원도 동해시 한섬로 10 (중앙동)";
+    let busan = "부산광역시 중구 중앙대로 20 (중앙동)";
     let app = app(vec![
         few,
-        at(
-            "2",
-            "서울 동작구 노량진로 155 (노량진동)",
-            (37.5139, 126.9432),
-            104,
-        ),
-        at(
-            "3",
-            "서울 동작구 노량진로 166 (노량진동)",
-            (37.5133, 126.9447),
-            0,
-        ),
-        at(
-            "4",
-            "강원도 동해시 한섬로 10 (중앙동)",
-            (37.5247, 129.1143),
-            50,
-        ),
-        at(
-            "5",
-            "부산광역시 중구 중앙대로 20 (중앙동)",
-            (35.1037, 129.0361),
-            50,
-        ),
+        second_shop(104),
+        shop("3", sold_out, (37.5133, 126.9447), 0),
+        shop("4", donghae, (37.5247, 129.1143), 50),
+        shop("5", busan, (35.1037, 129.0361), 50),
     ]);
-    app.snapshot.apply(&SiteFrame {
-        sent_at_ms: at_time(),
-        ..frame(1, false, Vec::new())
-    });
+    change_at(&app, at_time(), []);
     app
+}
+
+fn second_shop(masks: u64) -> SiteState {
+    let address = "서울 동작구 노량진로 155 (노량진동)";
+    shop("2", address, (37.5139, 126.9432), masks)
 }
 
 /// A minute after the last change of every site's stock.
@@ -73,17 +53,18 @@ fn page(app: &App, query: &str) -> String {
 fn the_answer_is_in_the_page() {
     let app = shops();
     let page = page(&app, NEAR);
-    for expected in [
-        "가까운 <b>2곳</b>에 있습니다",
-        "걸어서 3분",
-        "노량진로 155",
-        "11:36 들어옴",
-        "지금 없는 곳 1곳 보기",
-        "<strong>판매하지 않습니다</strong>",
-        "21:31 확인",
-    ] {
-        assert!(page.contains(expected), "{expected}: {page}");
-    }
+    assert_has(
+        &page,
+        &[
+            "가까운 <b>2곳</b>에 있습니다",
+            "걸어서 3분",
+            "노량진로 155",
+            "11:36 들어옴",
+            "지금 없는 곳 1곳 보기",
+            "<strong>판매하지 않습니다</strong>",
+            "21:31 확인",
+        ],
+    );
     assert!(!page.contains("약국 3"), "it has no stock");
     assert!(self::page(&app, &format!("{NEAR}&all=1")).contains("약국 3"));
 }
@@ -98,15 +79,16 @@ fn texts_of_sites_are_no_markup() {
 #[test]
 fn the_english_page_has_latin_addresses_and_links_to_the_korean_one() {
     let page = page(&shops(), &format!("{NEAR}&lang=en"));
-    for expected in [
-        "<html lang=\"en\">",
-        "In stock at <b>2 places</b> nearby",
-        "Noryangjin-ro 155",
-        "hreflang=\"ko\" href=\"/?near=37.513%2C126.942\"",
-        "name=\"lang\" value=\"en\"",
-    ] {
-        assert!(page.contains(expected), "{expected}: {page}");
-    }
+    assert_has(
+        &page,
+        &[
+            "<html lang=\"en\">",
+            "In stock at <b>2 places</b> nearby",
+            "Noryangjin-ro 155",
+            "hreflang=\"ko\" href=\"/?near=37.513%2C126.942\"",
+            "name=\"lang\" value=\"en\"",
+        ],
+    );
 }
 
 #[test]
@@ -133,19 +115,17 @@ fn without_stock_nearby_the_nearest_is_named() {
 #[test]
 fn stock_that_is_old_or_was_never_reported_is_not_called_none() {
     let app = shops();
-    app.snapshot.apply(&SiteFrame {
-        sent_at_ms: at("2020-03-12T09:00:00"),
-        ..frame(1, false, Vec::new())
-    });
+    change_at(&app, at("2020-03-12T09:00:00"), []);
     let after_a_day = page(&app, &format!("{NEAR}&lang=en"));
-    for expected in [
-        "Last reported in stock at <b>2 places</b>",
-        "Last report 10 Mar: Plenty",
-        ">100?<",
-        "Show 1 not known",
-    ] {
-        assert!(after_a_day.contains(expected), "{expected}: {after_a_day}");
-    }
+    assert_has(
+        &after_a_day,
+        &[
+            "Last reported in stock at <b>2 places</b>",
+            "Last report 10 Mar: Plenty",
+            ">100?<",
+            "Show 1 not known",
+        ],
+    );
     let never = page(&app, &format!("{NEAR}&lang=en&product=soap"));
     assert!(
         never.contains("Stock is not known at <b>3 places</b>"),
@@ -156,32 +136,18 @@ fn stock_that_is_old_or_was_never_reported_is_not_called_none() {
 
 #[test]
 fn a_shop_without_coordinates_is_listed_for_its_town_and_its_district() {
+    let village = "경기도 평택시 서탄면 보기로 1";
     let app = app(vec![
-        site(
-            "1",
-            "경기도 평택시 서탄면 보기로 1",
-            None,
-            Some(stock(300, 0)),
-        ),
-        site(
-            "2",
-            "경기도 평택시 비전동 2",
-            Some((36.99, 127.11)),
-            Some(stock(0, 0)),
-        ),
+        site("1", village, None, Some(stock(300, 0))),
+        shop("2", "경기도 평택시 비전동 2", (36.99, 127.11), 0),
     ]);
-    app.snapshot.apply(&SiteFrame {
-        sent_at_ms: at_time(),
-        ..frame(1, false, Vec::new())
-    });
+    change_at(&app, at_time(), []);
     for (query, heading) in [
         ("q=서탄면", "In stock at <b>1 place</b>"),
         ("near=36.99,127.11", "in this district"),
     ] {
         let page = page(&app, &format!("{query}&lang=en"));
-        for expected in [heading, "약국 1", "Not on the map"] {
-            assert!(page.contains(expected), "{expected}: {page}");
-        }
+        assert_has(&page, &[heading, "약국 1", "Not on the map"]);
     }
 }
 
@@ -189,13 +155,14 @@ fn a_shop_without_coordinates_is_listed_for_its_town_and_its_district() {
 fn the_page_names_its_place_and_product_and_offers_the_others() {
     let app = shops();
     let guessed = page(&app, "q=노랑진");
-    for expected in [
-        "서울특별시 동작구 노량진동</p>",
-        "찾지 못했습니다: 노랑진",
-        "<b>mask</b></span>",
-    ] {
-        assert!(guessed.contains(expected), "{expected}: {guessed}");
-    }
+    assert_has(
+        &guessed,
+        &[
+            "서울특별시 동작구 노량진동</p>",
+            "찾지 못했습니다: 노랑진",
+            "<b>mask</b></span>",
+        ],
+    );
     assert!(page(&app, "").contains("href=\"/?product=soap\""));
 }
 
@@ -209,13 +176,7 @@ fn a_region_without_districts_is_on_the_first_page() {
 #[test]
 fn other_sites_may_show_the_list_and_nothing_else() {
     let app = shops();
-    let policy = |path| {
-        let answer = get(&app, path, NEAR);
-        answer.headers["content-security-policy"]
-            .to_str()
-            .unwrap()
-            .to_owned()
-    };
+    let policy = |path| header(&get(&app, path, NEAR), "content-security-policy");
     assert!(policy("/embed").contains("frame-ancestors *;"));
     for path in ["/", "/api"] {
         assert!(policy(path).contains("frame-ancestors 'none';"), "{path}");
@@ -227,22 +188,10 @@ fn other_sites_may_show_the_list_and_nothing_else() {
 #[test]
 fn an_unchanged_page_is_not_sent_again() {
     let app = shops();
-    let tag = get(&app, "/", NEAR).headers["etag"]
-        .to_str()
-        .unwrap()
-        .to_owned();
+    let tag = header(&get(&app, "/", NEAR), "etag");
     let again = || answer(&app, "/", Some(NEAR), &headers(&[("if-none-match", &tag)])).unwrap();
     assert_eq!(again().status, StatusCode::NOT_MODIFIED);
-    let sold = site(
-        "2",
-        "서울 동작구 노량진로 155 (노량진동)",
-        Some((37.5139, 126.9432)),
-        Some(stock(92, 0)),
-    );
-    app.snapshot.apply(&SiteFrame {
-        sent_at_ms: at_time(),
-        ..frame(1, false, vec![sold])
-    });
+    change_at(&app, at_time(), [second_shop(92)]);
     assert_eq!(again().status, StatusCode::OK);
 }
 

@@ -5,6 +5,7 @@
 
 use std::{collections::BTreeMap, fmt};
 
+use derive_more::Display;
 use icu_locale_core::LanguageIdentifier;
 use icu_plurals::{PluralCategory, PluralRules};
 use quorate_gateway_http::languages::{Language, Languages, primary};
@@ -128,8 +129,9 @@ pub(super) struct Words {
 }
 
 /// A text with gaps.
-#[derive(Debug, Deserialize)]
+#[derive(Debug, Deserialize, Display)]
 #[serde(untagged)]
+#[display("{}", self.as_str())]
 pub(super) enum Text {
     Plain(String),
     /// By plural category; `other` stands for those that are missing.
@@ -137,7 +139,8 @@ pub(super) enum Text {
 }
 
 /// A text with a part that stands out.
-#[derive(Clone, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq, Display)]
+#[display("{before}{strong}{after}")]
 pub(super) struct Phrase {
     pub(super) before: String,
     pub(super) strong: String,
@@ -222,18 +225,6 @@ impl Text {
                 form.map_or("", String::as_str)
             }
         }
-    }
-}
-
-impl fmt::Display for Text {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(self.as_str())
-    }
-}
-
-impl fmt::Display for Phrase {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}{}{}", self.before, self.strong, self.after)
     }
 }
 

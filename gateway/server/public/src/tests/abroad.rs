@@ -3,21 +3,19 @@
 use std::sync::Arc;
 
 use quorate_gateway_http::{answer::Answer, headers};
-use quorate_gateway_view::{directory::ClusterUpdate, sites::Scale};
+use quorate_gateway_view::sites::Scale;
 use quorate_proto::{
     ids::{ClassId, GroundId, ProgramId},
-    internal::SiteFrame,
     program::{
         Allowance, Digits, Exception, Limit, Names, Period, Product, Program, ProgramDraft,
         Rotation, RotationDates, RotationDigit, Rule, StockLevels, sample,
     },
     quantity::Decimals,
     site::{Region, SiteState},
-    stock::StockRecord,
 };
 use serde_json::{Value, json};
 
-use super::{at, frame, product, site, stock, text};
+use super::{apply, assert_has, at, change_at, json, product, site, stock, text};
 use crate::{app::App, legacy, page, search, v1};
 
 /// Address, region, name, coordinates, and grams of rice.
@@ -139,35 +137,18 @@ fn sites(sold: u64) -> Vec<SiteState> {
             site.profile.name = (*name).to_owned();
             site.profile.region = Region::new(region).unwrap();
             let held = if code == 0 { 250 } else { 0 };
-            site.products = vec![(
-                product("rice"),
-                StockRecord {
-                    sold,
-                    ..stock(*grams, held)
-                },
-            )];
+            let mut rice = stock(*grams, held);
+            rice.sold = sold;
+            site.products = vec![(product("rice"), rice)];
             site
         });
     sites.collect()
 }
 
-fn apply(app: &App, version: u64, program: Program) {
-    let view =
-        quorate_gateway_view::fixtures::view_with_programs(version, "demo", 1, vec![program]);
-    app.directory.apply(ClusterUpdate {
-        view: Some(view),
-        ..ClusterUpdate::default()
-    });
-    app.follow_programs();
-}
-
 /// The stock arrives before its program.
 fn app() -> Arc<App> {
     let app = super::app(sites(0));
-    app.snapshot.apply(&SiteFrame {
-        sent_at_ms: now_ms(),
-        ..frame(1, false, Vec::new())
-    });
+    change_at(&app, now_ms(), []);
     assert_eq!(
         first_site(&app)["products"],
         json!([]),
@@ -177,33 +158,17 @@ fn app() -> Arc<App> {
     app
 }
 
-fn json(answer: Answer) -> Value {
-    serde_json::from_slice(&answer.body).unwrap()
-}
-
 fn first_site(app: &App) -> Value {
-    json(v1::site::answer(app, "0", None, &headers(&[])))
+    json(v1::site::answer(app, "0", None, &headers(&[])).unwrap())
 }
 
 fn list(app: &App, query: &str) -> Answer {
-    v1::sites::answer(app, Some(query), &headers(&[]))
+    v1::sites::answer(app, Some(query), &headers(&[])).unwrap_or_else(Answer::from)
 }
 
 fn page(app: &App, query: &str, language: &str) -> Answer {
-    page::answer(
-        app,
-        "/",
-        Some(query),
-        &headers(&[("accept-language", language)]),
-    )
-    .unwrap()
-}
-
-#[track_caller]
-fn assert_has(text: &str, parts: &[&str]) {
-    for part in parts {
-        assert!(text.contains(part), "{part}: {text}");
-    }
+    let headers = headers(&[("accept-language", language)]);
+    page::answer(app, "/", Some(query), &headers).unwrap()
 }
 
 #[test]
@@ -300,10 +265,7 @@ fn no_answer_changes_with_a_sale_of_a_fraction() {
         "{before:?}"
     );
     app.snapshot.listing.take_changes().unwrap();
-    app.snapshot.apply(&SiteFrame {
-        sent_at_ms: now_ms(),
-        ..frame(1, false, sites(500))
-    });
+    change_at(&app, now_ms(), sites(500));
     assert!(app.snapshot.listing.take_changes().unwrap().is_empty());
     assert_eq!(published(), before);
 }
@@ -311,7 +273,7 @@ fn no_answer_changes_with_a_sale_of_a_fraction() {
 #[test]
 fn today_lists_the_limits_and_has_the_largest_in_the_old_fields() {
     let app = app();
-    let ration = |query| json(v1::today::answer(&app, Some(query)))["ration"].clone();
+    let ration = |query| json(v1::today::answer(&app, Some(query)).unwrap())["ration"].clone();
     let rice = ration("");
     assert_eq!(
         rice["day_of"],
@@ -335,7 +297,7 @@ fn today_lists_the_limits_and_has_the_largest_in_the_old_fields() {
 
 #[test]
 fn programs_have_units_classes_and_names() {
-    let program = &json(v1::programs::answer(&app(), None))["programs"][0];
+    let program = &json(v1::programs::answer(&app(), None).unwrap())["programs"][0];
     let levels = json!({"few": 1, "some": 10, "plenty": 500});
     assert_eq!(
         program["products"][0],

@@ -1,28 +1,25 @@
 //! What must hold when an index takes seconds, and when there are more sites than are handled at once.
 
-use std::{net::SocketAddr, time::Duration};
+use std::time::Duration;
 
 use futures_util::StreamExt as _;
-use quorate_gateway_view::sites::{Scales, Shown};
-use quorate_gateway_view::{limits, start::Start};
+use quorate_gateway_view::{
+    limits,
+    sites::{Audience, Scales, Shown},
+    start::Start,
+};
 use serde_json::Value;
 
-use super::*;
+use super::{change, *};
 
 fn many(count: usize) -> Vec<SiteState> {
-    let shop = |number| {
-        site(
-            &format!("{number:05}"),
-            "서울 중구",
-            None,
-            Some(stock(100, 0)),
-        )
-    };
+    let masks = Some(stock(100, 0));
+    let shop = |number| site(&format!("{number:05}"), "서울 중구", None, masks);
     (0..count).map(shop).collect()
 }
 
 fn list(app: &App, query: &str) -> Value {
-    let answer = v1::sites::answer(app, Some(query), &http::HeaderMap::new());
+    let answer = v1::sites::answer(app, Some(query), &http::HeaderMap::new()).unwrap();
     serde_json::from_str(&text(answer)).unwrap()
 }
 
@@ -41,7 +38,7 @@ fn a_change_is_published_only_as_the_list_shows_it() {
         let sites = [("A", "서울 종로구"), ("B", "부산 중구")];
         let sites =
             sites.map(|(code, address)| site(code, address, None, Some(stock(received, 0))));
-        app.snapshot.apply(&frame(1, false, sites.into()));
+        change(&app, sites);
     };
     published();
 
@@ -74,17 +71,8 @@ fn more_changes_than_a_batch_holds_are_a_reset() {
 
 #[test]
 fn the_list_is_complete_and_the_gateway_ready_only_with_an_index_of_all_sites() {
-    let directory = app(Vec::new()).directory.clone();
-    let config = PublicConfig::new(SocketAddr::from(([127, 0, 0, 1], 0)));
-    let env = Env::system();
-    let snapshot = Arc::new(Snapshot::new(env.clone(), config.audience()));
-    let app = App::new(
-        config,
-        &quorate_gateway_http::languages::Languages::default(),
-        directory,
-        snapshot,
-        env,
-    );
+    let app = empty_app(false);
+    publish(&app, 1, masks_and_soap());
     let mut start = Start::Connecting;
     let map = app.directory.view().unwrap();
     let mut has_sites = |later| start.has_sites(&map, &app.snapshot, app.env.monotonic() + later);
@@ -105,13 +93,8 @@ fn the_list_is_complete_and_the_gateway_ready_only_with_an_index_of_all_sites() 
 #[test]
 fn a_shard_that_is_down_delays_the_start_only_briefly() {
     let directory = app(Vec::new()).directory.clone();
-    let (snapshot, mut start) = (
-        Snapshot::new(
-            Env::system(),
-            quorate_gateway_view::sites::Audience::Terminals,
-        ),
-        Start::Connecting,
-    );
+    let snapshot = Snapshot::new(Env::system(), Audience::Terminals);
+    let mut start = Start::Connecting;
     let map = directory.view().unwrap();
     let mut has_sites = |now| start.has_sites(&map, &snapshot, now);
     assert!(!has_sites(Duration::ZERO));
@@ -142,13 +125,8 @@ fn rows_are_rendered_again_page_by_page() {
 
 #[tokio::test]
 async fn a_gateway_for_terminals_lists_all_sites_in_pages_and_keeps_nothing_for_the_public() {
-    let (snapshot, sites) = (
-        Snapshot::new(
-            Env::system(),
-            quorate_gateway_view::sites::Audience::Terminals,
-        ),
-        many(limits::SITES_AT_ONCE_MAX + 1),
-    );
+    let snapshot = Snapshot::new(Env::system(), Audience::Terminals);
+    let sites = many(limits::SITES_AT_ONCE_MAX + 1);
     snapshot.apply(&frame(1, true, sites.iter().rev().cloned().collect()));
     assert!(!snapshot.listing.is_outdated() && !snapshot.are_all_suspended());
 

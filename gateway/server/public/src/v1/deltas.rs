@@ -155,7 +155,7 @@ impl Subscriber {
         let freshness = self.app.freshness();
         let zone = self.app.snapshot.shown().zone;
         let status = Status {
-            as_of: freshness.as_of_ms.and_then(|at| rows::time(at, &zone)),
+            as_of: rows::time(freshness.as_of_ms, &zone),
             lag_ms: freshness.lag_ms,
             complete: freshness.is_complete(),
         };

@@ -1,9 +1,11 @@
 //! Lists of sites as JSON, GeoJSON or CSV.
 
+use csv::{Terminator, WriterBuilder};
 use quorate_gateway_http::answer::{Answer, JSON};
 use quorate_gateway_view::sites::{Shown, Site};
 use quorate_proto::spreadsheet;
 use serde::Serialize;
+use serde_json::Value;
 use utoipa::ToSchema;
 
 use super::{query::Format, rows};
@@ -112,7 +114,7 @@ fn json(envelope: &Envelope, found: &[Found<'_>], shown: &Shown) -> Vec<u8> {
     })
 }
 
-/// Sites without coordinates have the geometry `null`, as RFC 7946 requires.
+/// Sites without coordinates have the geometry `null`,FC 7946 requires.
 fn geo_json(envelope: &Envelope, found: &[Found<'_>], shown: &Shown) -> Vec<u8> {
     #[derive(Serialize)]
     struct Feature<'a> {
@@ -151,53 +153,22 @@ fn csv(found: &[Found<'_>], shown: &Shown) -> Vec<u8> {
     };
     let columns = [COLUMNS, further].concat();
     // Without a byte order mark, Excel reads the file in the code page of the system.
-    let mut body = format!("\u{feff}{columns}").into_bytes();
+    let start = format!("\u{feff}{columns}\r\n").into_bytes();
+    let mut writer = WriterBuilder::new()
+        .terminator(Terminator::CRLF)
+        .from_writer(start);
     for (site, distance_m) in found {
-        body.extend_from_slice(b"\r\n");
-        let row = rows::with_row(site, shown, *distance_m, |row| serde_json::to_value(row));
-        let row = row.expect("strings and finite numbers can be written as JSON");
-        for (at, column) in columns.split(',').enumerate() {
-            if at > 0 {
-                body.push(b',');
-            }
-            match row.get(column) {
-                None | Some(serde_json::Value::Null) => {}
-                Some(serde_json::Value::String(text)) => {
-                    append_field(&mut body, &spreadsheet::field(text));
-                }
-                Some(other) => append_field(&mut body, &other.to_string()),
-            }
-        }
+        let row = rows::with_row(site, shown, *distance_m, |row| serde_json::json!(row));
+        let fields = columns.split(',').map(|column| match &row[column] {
+            Value::Null => String::new(),
+            Value::String(text) => spreadsheet::field(text).into(),
+            other => other.to_string(),
+        });
+        writer
+            .write_record(fields)
+            .expect("every row has all columns");
     }
-    body.extend_from_slice(b"\r\n");
-    body
-}
-
-fn append_field(body: &mut Vec<u8>, text: &str) {
-    if text.contains([',', '"', '\r', '\n']) {
-        body.push(b'"');
-        body.extend_from_slice(text.replace('"', "\"\"").as_bytes());
-        body.push(b'"');
-    } else {
-        body.extend_from_slice(text.as_bytes());
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn csv_fields_are_quoted_if_necessary() {
-        for (text, field) in [
-            ("plain", "plain"),
-            ("a, b", "\"a, b\""),
-            ("say \"hi\"", "\"say \"\"hi\"\"\""),
-            ("two\nlines", "\"two\nlines\""),
-        ] {
-            let mut body = Vec::new();
-            append_field(&mut body, text);
-            assert_eq!(body, field.as_bytes());
-        }
-    }
+    writer
+        .into_inner()
+        .expect("writing to memory does not fail")
 }

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use quorate_gateway_http::answer::{Answer, JSON};
+use quorate_gateway_http::answer::Answer;
 use quorate_gateway_view::sites::Scales;
 use quorate_proto::program::{Names, Program};
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::query::Pairs;
+use super::query::{Pairs, ParameterError};
 use crate::{app::App, offers::Offer, today};
 
 pub(crate) const PATH: &str = "/v1/programs";
@@ -143,10 +143,8 @@ fn unless_empty<T>(items: impl Iterator<Item = T>) -> Option<Vec<T>> {
     operation_id = "listPrograms",
     responses((status = 200, description = "The programs", body = Programs))
 )]
-pub(crate) fn answer(app: &App, query: Option<&str>) -> Answer {
-    if let Err(error) = Pairs::new(query).finish(&[]) {
-        return error.into();
-    }
+pub(crate) fn answer(app: &App, query: Option<&str>) -> Result<Answer, ParameterError> {
+    Pairs::new(query).finish(&[])?;
     let (view, shown) = (app.directory.view(), app.snapshot.shown());
     let scales = view.as_deref().map(Scales::of).unwrap_or_default();
     let product = |offer: Offer<'_>| ProductName::of(offer, &scales);
@@ -165,6 +163,5 @@ pub(crate) fn answer(app: &App, query: Option<&str>) -> Answer {
         product: shown.product.map(|it| it.to_string()),
         programs: programs.map(row).collect(),
     };
-    let body = serde_json::to_vec(&programs).expect("strings can be written as JSON");
-    Answer::ok(JSON, body).briefly_cached()
+    Ok(Answer::json(&programs).briefly_cached())
 }

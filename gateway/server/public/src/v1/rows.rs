@@ -82,9 +82,9 @@ pub(crate) struct ProductRow {
     received_at: Option<String>,
 }
 
-/// RFC 3339 with milliseconds; `None`: beyond the calendar.
-pub(super) fn time(unix_ms: i64, zone: &TimeZone) -> Option<String> {
-    let time = Timestamp::from_millisecond(unix_ms).ok()?;
+/// RFC 3339 with milliseconds; `None`: there is no such time, or it is beyond the calendar.
+pub(super) fn time(unix_ms: Option<i64>, zone: &TimeZone) -> Option<String> {
+    let time = Timestamp::from_millisecond(unix_ms?).ok()?;
     let local = time.to_zoned_datetime(zone.clone());
     Some(local.strftime("%Y-%m-%dT%H:%M:%S%.3f%:z").to_string())
 }
@@ -118,13 +118,9 @@ pub(super) fn with_row<T>(
         sales_stopped: stock.is_some_and(|stock| stock.sales_stopped),
         suspended: state.suspended,
         notice: unless_empty(&state.notice),
-        updated_at: time(state.updated_at_ms(stock), &shown.zone),
-        received_at: stock
-            .and_then(|stock| stock.last_received_ms)
-            .and_then(|at| time(at, &shown.zone)),
-        last_sale_at: stock
-            .and_then(|stock| stock.last_sold_ms)
-            .and_then(|at| time(at, &shown.zone)),
+        updated_at: time(Some(state.updated_at_ms(stock)), &shown.zone),
+        received_at: time(stock.and_then(|stock| stock.last_received_ms), &shown.zone),
+        last_sale_at: time(stock.and_then(|stock| stock.last_sold_ms), &shown.zone),
         // Addresses are not more precise than a tenth of a metre.
         distance_m: distance_m.map(|metres| (metres * 10.0).round() / 10.0),
     })
@@ -166,8 +162,8 @@ pub(super) fn products(site: &Site, zone: &TimeZone) -> Vec<ProductRow> {
         decimal_held: stock.decimal_held.clone(),
         unit: stock.unit.as_deref().map(str::to_owned),
         sales_stopped: stock.sales_stopped,
-        updated_at: time(stock.updated_at_ms, zone),
-        received_at: stock.last_received_ms.and_then(|at| time(at, zone)),
+        updated_at: time(Some(stock.updated_at_ms), zone),
+        received_at: time(stock.last_received_ms, zone),
     };
     state.products().iter().map(row).collect()
 }

@@ -1,15 +1,12 @@
 //! `/v1/sites/{code}`: a site with all its products.
 
 use http::{HeaderMap, StatusCode};
-use quorate_gateway_http::{
-    answer::{Answer, JSON},
-    etag::Tag,
-};
+use quorate_gateway_http::{answer::Answer, etag::Tag};
 use quorate_proto::ids::SiteCode;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::{rows, sites};
+use super::{query::ParameterError, rows, sites};
 use crate::app::App;
 
 pub(crate) const PREFIX: &str = "/v1/sites/";
@@ -49,38 +46,32 @@ pub(crate) struct SiteDetail<'a> {
             content_type = "application/problem+json"),
     )
 )]
-pub(crate) fn answer(app: &App, code: &str, query: Option<&str>, headers: &HeaderMap) -> Answer {
-    let shown = match sites::only_shown(app, query) {
-        Ok(shown) => shown,
-        Err(error) => return error.into(),
-    };
+pub(crate) fn answer(
+    app: &App,
+    code: &str,
+    query: Option<&str>,
+    headers: &HeaderMap,
+) -> Result<Answer, ParameterError> {
+    let shown = sites::only_shown(app, query)?;
     let index = app.snapshot.index();
     let code = SiteCode::parse(code).ok();
     let Some(site) = code.and_then(|code| index.find(&code)) else {
-        return super::problem(
-            StatusCode::NOT_FOUND,
-            "there is no site with this code",
-            None,
-        );
+        let detail = "there is no site with this code";
+        return Ok(super::problem(StatusCode::NOT_FOUND, detail, None));
     };
     let digest = site.state().digest;
-    Tag::of(app.deltas.epoch(), (digest, shown.program, shown.product)).answer(headers, || {
+    let tag = Tag::of(app.deltas.epoch(), (digest, shown.program, shown.product));
+    Ok(tag.answer(headers, || {
         let freshness = app.freshness();
         let products = rows::products(site, &shown.zone);
-        let body = rows::with_row(site, &shown, None, |row| {
-            serde_json::to_vec(&SiteDetail {
+        rows::with_row(site, &shown, None, |row| {
+            Answer::json(&SiteDetail {
                 site: row,
                 program: shown.program.map(|it| it.to_string()),
                 products: &products,
-                as_of: freshness
-                    .as_of_ms
-                    .and_then(|at| rows::time(at, &shown.zone)),
+                as_of: rows::time(freshness.as_of_ms, &shown.zone),
                 lag_ms: freshness.lag_ms,
             })
-        });
-        Answer::ok(
-            JSON,
-            body.expect("strings and finite numbers can be written as JSON"),
-        )
-    })
+        })
+    }))
 }

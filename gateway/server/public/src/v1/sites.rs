@@ -34,20 +34,19 @@ pub(crate) const PATH: &str = "/v1/sites";
             content_type = "application/problem+json"),
     )
 )]
-pub(crate) fn answer(app: &App, query: Option<&str>, headers: &HeaderMap) -> Answer {
+pub(crate) fn answer(
+    app: &App,
+    query: Option<&str>,
+    headers: &HeaderMap,
+) -> Result<Answer, ParameterError> {
     let accept = headers.get(ACCEPT).and_then(|accept| accept.to_str().ok());
     // Taken before the sites are read, so that `/v1/deltas` sends every change that the answer may lack.
     let version = app.deltas.cursor();
     let index = app.snapshot.index();
-    let query = SitesQuery::parse(query, accept).and_then(|query| {
-        let named = query.named.as_ref().map(|name| place(app, &index, name));
-        Ok((named.transpose()?, shown(app, query.wanted)?, query))
-    });
-    let (named, shown, query) = match query {
-        Ok(query) => query,
-        Err(error) => return error.into(),
-    };
-    let (chosen, place) = named.unzip();
+    let query = SitesQuery::parse(query, accept)?;
+    let named = query.named.as_ref().map(|name| place(app, &index, name));
+    let (chosen, place) = named.transpose()?.unzip();
+    let shown = shown(app, query.wanted)?;
     let (total, page) = page(&index, &query, chosen.as_ref(), &shown);
 
     let digests: Vec<u64> = page.iter().map(|(site, _)| site.state().digest).collect();
@@ -62,11 +61,9 @@ pub(crate) fn answer(app: &App, query: Option<&str>, headers: &HeaderMap) -> Ans
         total,
         freshness.is_complete(),
     );
-    Tag::of(app.deltas.epoch(), content).answer(headers, || {
+    Ok(Tag::of(app.deltas.epoch(), content).answer(headers, || {
         let envelope = Envelope {
-            as_of: freshness
-                .as_of_ms
-                .and_then(|at| rows::time(at, &shown.zone)),
+            as_of: rows::time(freshness.as_of_ms, &shown.zone),
             lag_ms: freshness.lag_ms,
             complete: freshness.is_complete(),
             version: version.to_string(),
@@ -78,7 +75,7 @@ pub(crate) fn answer(app: &App, query: Option<&str>, headers: &HeaderMap) -> Ans
             place,
         };
         formats::write(query.format, &envelope, &page, &shown)
-    })
+    }))
 }
 
 /// How stock is shown, for a path that has no parameters but `program` and `product`.

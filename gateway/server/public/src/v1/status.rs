@@ -1,11 +1,14 @@
 //! `/v1/status`: how old the data of each shard is.
 
 use http::{HeaderValue, header::CACHE_CONTROL};
-use quorate_gateway_http::answer::{Answer, JSON};
+use quorate_gateway_http::answer::Answer;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::{query::Pairs, rows};
+use super::{
+    query::{Pairs, ParameterError},
+    rows,
+};
 use crate::{app::App, freshness};
 
 pub(crate) const PATH: &str = "/v1/status";
@@ -56,17 +59,13 @@ pub(crate) struct ShardFeed {
     operation_id = "getStatus",
     responses((status = 200, description = "The age of the data", body = Status))
 )]
-pub(crate) fn answer(app: &App, query: Option<&str>) -> Answer {
-    if let Err(error) = Pairs::new(query).finish(&[]) {
-        return error.into();
-    }
+pub(crate) fn answer(app: &App, query: Option<&str>) -> Result<Answer, ParameterError> {
+    Pairs::new(query).finish(&[])?;
     let (freshness, shown) = (app.freshness(), app.snapshot.shown());
     let now = app.env.monotonic();
     let feeds = freshness::public_feeds(&app.snapshot).into_iter();
     let status = Status {
-        as_of: freshness
-            .as_of_ms
-            .and_then(|at| rows::time(at, &shown.zone)),
+        as_of: rows::time(freshness.as_of_ms, &shown.zone),
         lag_ms: freshness.lag_ms,
         complete: freshness.is_complete(),
         version: app.deltas.cursor().to_string(),
@@ -84,6 +83,5 @@ pub(crate) fn answer(app: &App, query: Option<&str>) -> Answer {
             })
             .collect(),
     };
-    let body = serde_json::to_vec(&status).expect("strings and numbers can be written as JSON");
-    Answer::ok(JSON, body).with(CACHE_CONTROL, HeaderValue::from_static("no-store"))
+    Ok(Answer::json(&status).with(CACHE_CONTROL, HeaderValue::from_static("no-store")))
 }

@@ -3,37 +3,32 @@
 use std::sync::Arc;
 
 use quorate_gateway_http::headers;
+use quorate_proto::site::SiteState;
 use serde_json::{Value, json};
 
 use super::{super::app::App, *};
-use crate::tests::{app, frame, site, stock, text};
+use crate::tests::{app, change, header, json, site, stock, text};
 
 fn sites_with_stock() -> Arc<App> {
-    let near = site(
-        "NEAR",
-        "서울 중구 을지로 1",
-        Some((37.566, 126.978)),
-        Some(stock(40, 4)),
-    );
-    let far = site(
-        "FAR",
-        "서울 강남구 논현로 2 (논현동)",
-        Some((37.51, 127.03)),
-        None,
-    );
-    let nowhere = site(
-        "NOWHERE",
-        "경북 포항시 북구 \"장성동\", 1층",
-        None,
-        Some(stock(500, 0)),
-    );
-    app(vec![near, far, nowhere])
+    let address = "서울 강남구 논현로 2 (논현동)";
+    let far = site("FAR", address, Some((37.51, 127.03)), None);
+    app(vec![near(40), far, nowhere(500)])
+}
+
+fn near(masks: u64) -> SiteState {
+    let place = Some((37.566, 126.978));
+    site("NEAR", "서울 중구 을지로 1", place, Some(stock(masks, 4)))
+}
+
+fn nowhere(masks: u64) -> SiteState {
+    let address = "경북 포항시 북구 \"장성동\", 1층";
+    site("NOWHERE", address, None, Some(stock(masks, 0)))
 }
 
 fn get(app: &App, query: &str) -> Value {
-    let answer = sites::answer(app, Some(query), &headers(&[]));
+    let answer = sites::answer(app, Some(query), &headers(&[])).unwrap();
     assert_eq!(answer.status, StatusCode::OK, "{query}");
-    serde_json::from_str(&text(answer)).unwrap()
+    json(answer)
 }
 
 fn codes(answer: &Value) -> Vec<&str> {
@@ -73,26 +68,23 @@ fn a_row_has_all_fields() {
 #[test]
 fn parameters_can_be_combined() {
     let app = sites_with_stock();
-    assert_eq!(codes(&get(&app, "")), ["FAR", "NEAR", "NOWHERE"]);
-    assert_eq!(
-        codes(&get(&app, "near=37.5665,126.978&radius_m=50000")),
-        ["NEAR", "FAR"]
-    );
-    assert_eq!(
-        codes(&get(
-            &app,
-            "near=37.5665,126.978&radius_m=50000&address=강남구"
-        )),
-        ["FAR"]
-    );
-    assert_eq!(codes(&get(&app, "bbox=126.9,37.5,127,37.6")), ["NEAR"]);
-    assert_eq!(codes(&get(&app, "type=02")), Vec::<&str>::new());
-    assert_eq!(
-        codes(&get(&app, "address=경상북도 포항시 북구")),
-        ["NOWHERE"]
-    );
-    assert_eq!(codes(&get(&app, "in_stock=1")), ["NEAR", "NOWHERE"]);
-    assert_eq!(codes(&get(&app, "q=논현동")), ["FAR"]);
+    let cases: [(&str, &[&str]); 8] = [
+        ("", &["FAR", "NEAR", "NOWHERE"]),
+        ("near=37.5665,126.978&radius_m=50000", &["NEAR", "FAR"]),
+        (
+            "near=37.5665,126.978&radius_m=50000&address=강남구",
+            &["FAR"],
+        ),
+        ("bbox=126.9,37.5,127,37.6", &["NEAR"]),
+        ("type=02", &[]),
+        ("address=경상북도 포항시 북구", &["NOWHERE"]),
+        ("in_stock=1", &["NEAR", "NOWHERE"]),
+        ("q=논현동", &["FAR"]),
+    ];
+    for (query, expected) in cases {
+        assert_eq!(codes(&get(&app, query)), expected, "{query}");
+    }
+
     let second = get(&app, "per_page=2&page=2");
     assert_eq!(codes(&second), ["NOWHERE"]);
     assert_eq!(second["total"], 3);
@@ -107,10 +99,10 @@ fn errors_name_the_parameter() {
         ("product=bread", "product"),
         ("x=1", "x"),
     ] {
-        let answer = sites::answer(&app, Some(query), &headers(&[]));
+        let answer = sites::answer(&app, Some(query), &headers(&[])).unwrap_or_else(Answer::from);
         assert_eq!(answer.status, StatusCode::BAD_REQUEST);
         assert_eq!(answer.headers["content-type"], PROBLEM);
-        let problem: Value = serde_json::from_str(&text(answer)).unwrap();
+        let problem = json(answer);
         assert_eq!(problem["parameter"], parameter);
         assert_eq!(problem["status"], 400);
     }
@@ -120,42 +112,32 @@ fn errors_name_the_parameter() {
 fn the_entity_tag_changes_with_a_listed_site_only() {
     let app = sites_with_stock();
     let query = Some("near=37.5665,126.978");
-    let tag_of = |answer: &Answer| answer.headers["etag"].to_str().unwrap().to_owned();
-    let tag = tag_of(&sites::answer(&app, query, &headers(&[])));
-    let again = || sites::answer(&app, query, &headers(&[("if-none-match", &tag)]));
+    let tag_of = |answer: &Answer| header(answer, "etag");
+    let tag = tag_of(&sites::answer(&app, query, &headers(&[])).unwrap());
+    let again = || sites::answer(&app, query, &headers(&[("if-none-match", &tag)])).unwrap();
     let unchanged = again();
     assert_eq!(unchanged.status, StatusCode::NOT_MODIFIED);
     assert!(unchanged.body.is_empty());
     assert_eq!(tag_of(&unchanged), tag);
     // A site that is not listed.
-    let other = site(
-        "NOWHERE",
-        "경북 포항시 북구 \"장성동\", 1층",
-        None,
-        Some(stock(499, 0)),
-    );
-    app.snapshot.apply(&frame(1, false, vec![other]));
+    change(&app, [nowhere(499)]);
     assert_eq!(again().status, StatusCode::NOT_MODIFIED);
-    let near = site(
-        "NEAR",
-        "서울 중구 을지로 1",
-        Some((37.566, 126.978)),
-        Some(stock(33, 4)),
-    );
-    app.snapshot.apply(&frame(1, false, vec![near]));
+    change(&app, [near(33)]);
     let changed = again();
     assert_eq!(changed.status, StatusCode::OK);
     assert_ne!(tag_of(&changed), tag);
-    let other_format = sites::answer(&app, Some("near=37.5665,126.978&format=csv"), &headers(&[]));
+    let other_format =
+        sites::answer(&app, Some("near=37.5665,126.978&format=csv"), &headers(&[])).unwrap();
     assert_ne!(tag_of(&other_format), tag_of(&changed));
 }
 
 #[test]
 fn geo_json_and_csv_have_the_same_rows() {
     let app = sites_with_stock();
-    let answer = sites::answer(&app, None, &headers(&[("accept", "application/geo+json")]));
+    let answer =
+        sites::answer(&app, None, &headers(&[("accept", "application/geo+json")])).unwrap();
     assert_eq!(answer.headers["content-type"], "application/geo+json");
-    let geo: Value = serde_json::from_str(&text(answer)).unwrap();
+    let geo = json(answer);
     assert_eq!(geo["type"], "FeatureCollection");
     assert_eq!(
         geo["features"][1]["geometry"]["coordinates"],
@@ -164,7 +146,7 @@ fn geo_json_and_csv_have_the_same_rows() {
     assert_eq!(geo["features"][1]["properties"]["available"], 30);
     assert_eq!(geo["features"][2]["geometry"], Value::Null);
 
-    let csv = text(sites::answer(&app, Some("format=csv"), &headers(&[])));
+    let csv = text(sites::answer(&app, Some("format=csv"), &headers(&[])).unwrap());
     let lines: Vec<&str> = csv.split("\r\n").collect();
     assert!(
         lines[0]
@@ -184,11 +166,7 @@ fn geo_json_and_csv_have_the_same_rows() {
 fn csv_has_no_formulas() {
     let mut shop = site("1", "서울 중구 을지로 1", None, None);
     shop.notice = "=HYPERLINK(\"https://example.org\")".into();
-    let csv = text(sites::answer(
-        &app(vec![shop]),
-        Some("format=csv"),
-        &headers(&[]),
-    ));
+    let csv = text(sites::answer(&app(vec![shop]), Some("format=csv"), &headers(&[])).unwrap());
     let notice = ",\"'=HYPERLINK(\"\"https://example.org\"\")\",";
     assert!(csv.contains(notice), "{csv}");
 }
@@ -196,12 +174,12 @@ fn csv_has_no_formulas() {
 #[test]
 fn a_site_lists_all_its_products() {
     let app = sites_with_stock();
-    let answer = site::answer(&app, "NEAR", None, &headers(&[]));
-    let site: Value = serde_json::from_str(&text(answer)).unwrap();
+    let answer = site::answer(&app, "NEAR", None, &headers(&[])).unwrap();
+    let site = json(answer);
     assert_eq!(site["available"], 30);
     assert_eq!(site["products"][0]["product"], "mask");
     for code in ["NONE", "", "%00", "NEAR/x"] {
-        let answer = super::site::answer(&app, code, None, &headers(&[]));
+        let answer = super::site::answer(&app, code, None, &headers(&[])).unwrap();
         assert_eq!(answer.status, StatusCode::NOT_FOUND, "{code}");
     }
 }
@@ -209,7 +187,7 @@ fn a_site_lists_all_its_products() {
 #[test]
 fn the_status_counts_sites_and_shards() {
     let app = sites_with_stock();
-    let status: Value = serde_json::from_str(&text(status::answer(&app, None))).unwrap();
+    let status = json(status::answer(&app, None).unwrap());
     assert_eq!(
         (&status["sites"], &status["shards"]),
         (&3.into(), &1.into())
@@ -217,7 +195,7 @@ fn the_status_counts_sites_and_shards() {
     assert_eq!(status["shards_complete"], 1);
     assert_eq!(status["feeds"][0]["complete"], true);
     assert_eq!(status["product"], "mask");
-    let wrong = super::status::answer(&app, Some("x=1"));
+    let wrong = super::status::answer(&app, Some("x=1")).unwrap_or_else(Answer::from);
     assert_eq!(wrong.status, StatusCode::BAD_REQUEST);
 }
 
@@ -232,14 +210,13 @@ fn a_search_says_what_it_chose_and_lists_sites_without_coordinates() {
 #[test]
 fn answers_name_their_program_and_a_request_can_choose_it() {
     let app = sites_with_stock();
-    let json = |answer| serde_json::from_str::<Value>(&text(answer)).unwrap();
-    let programs = json(programs::answer(&app, None));
+    let programs = json(programs::answer(&app, None).unwrap());
     assert_eq!(programs["programs"][0]["products"][1]["id"], "soap");
     let query = "program=kr&product=soap";
-    let site = json(site::answer(&app, "NEAR", Some(query), &headers(&[])));
+    let site = json(site::answer(&app, "NEAR", Some(query), &headers(&[])).unwrap());
     for answer in [
         get(&app, query),
-        json(today::answer(&app, Some(query))),
+        json(today::answer(&app, Some(query)).unwrap()),
         site,
     ] {
         assert_eq!([&answer["program"], &answer["product"]], ["kr", "soap"]);
@@ -249,7 +226,7 @@ fn answers_name_their_program_and_a_request_can_choose_it() {
         ("program=kr&product=oil", "product"),
     ] {
         assert_eq!(
-            json(today::answer(&app, Some(query)))["parameter"],
+            json(today::answer(&app, Some(query)).unwrap_or_else(Answer::from))["parameter"],
             parameter
         );
     }

@@ -1,9 +1,9 @@
 //! `/v1/today`: who may buy today, and how many, by the rule in force.
 
 use http::StatusCode;
-use quorate_gateway_http::answer::{Answer, JSON};
+use quorate_gateway_http::answer::Answer;
 
-use super::{problem, sites};
+use super::{problem, query::ParameterError, sites};
 use crate::{app::App, today::Today};
 
 pub(crate) const PATH: &str = "/v1/today";
@@ -26,15 +26,11 @@ pub(crate) const PATH: &str = "/v1/today";
             content_type = "application/problem+json"),
     )
 )]
-pub(crate) fn answer(app: &App, query: Option<&str>) -> Answer {
-    let shown = match sites::only_shown(app, query) {
-        Ok(shown) => shown,
-        Err(error) => return error.into(),
-    };
+pub(crate) fn answer(app: &App, query: Option<&str>) -> Result<Answer, ParameterError> {
+    let shown = sites::only_shown(app, query)?;
     let Some(today) = app.today(&shown) else {
         let detail = "no program is known yet; try again in a few seconds";
-        return problem(StatusCode::SERVICE_UNAVAILABLE, detail, None).retry_later();
+        return Ok(problem(StatusCode::SERVICE_UNAVAILABLE, detail, None).retry_later());
     };
-    let body = serde_json::to_vec(&today).expect("strings and numbers can be written as JSON");
-    Answer::ok(JSON, body).briefly_cached()
+    Ok(Answer::json(&today).briefly_cached())
 }

@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use quorate_proto::{
-    command::{CopyRecord, GatewayCommand},
+    command::{CommandBody, CopyRecord},
     ids::{CitizenKey, PepperEpoch, ProgramId},
     internal::shard_command::Body,
     outcome::{CommandError, CommandErrorKind, CopyOutcome, Outcome},
@@ -49,7 +49,7 @@ impl Dispatcher {
     pub async fn write_about<T: TryFrom<Outcome>>(
         &self,
         keys: &RecordKeys,
-        command: impl Fn(CitizenKey) -> GatewayCommand,
+        command: impl Fn(CitizenKey) -> CommandBody,
         deadline: Duration,
     ) -> Result<Answered<T>, CallError> {
         let body = move |citizen| write_body(&command(citizen));
@@ -80,13 +80,9 @@ impl Dispatcher {
             if let Some(peppers) = self.directory.peppers()
                 && let Some(citizen) = keys.current(peppers)
             {
-                let call = self.call::<A, T>(
-                    citizen.into(),
-                    Decider::LeaderByRules,
-                    body(citizen),
-                    &mut progress,
-                    deadline,
-                );
+                let (target, decider, body) =
+                    (citizen.into(), Decider::LeaderByRules, body(citizen));
+                let call = self.call::<A, T>(target, decider, &body, &mut progress, deadline);
                 let error = match call.await {
                     Err(CallError::Rejected(error)) => error,
                     ended => return ended,
@@ -141,7 +137,7 @@ impl Dispatcher {
                 after: after.clone(),
             };
             let page = self.read(from, &query, deadline).await?.answer;
-            let command = GatewayCommand::CopyRecord(CopyRecord {
+            let command = CommandBody::CopyRecord(CopyRecord {
                 citizen: to,
                 program,
                 after,

@@ -44,13 +44,9 @@ impl Nodes {
         let status = async {
             let status = connection.status(StatusRequest {}, time_limit).await?;
             // The first probe of a new connection may still be on its way.
-            loop {
-                let seen = self.context.directory.revision();
-                if !is_probed || self.answers(node) {
-                    return Ok(status);
-                }
-                self.context.directory.changed_since(seen).await;
-            }
+            let is_proven = || !is_probed || self.answers(node);
+            self.context.directory.wait_until(is_proven).await;
+            Ok(status)
         };
         let status = self.in_time(time_limit, status).await?;
         if !status.disk_hangs {
@@ -137,12 +133,11 @@ impl Nodes {
         node: NodeId,
         shard: ShardId,
         log_index: u64,
-        standalone: bool,
     ) -> Result<BoxStream<'static, Result<SnapshotFrame, NodeCallError>>, NodeCallError> {
         let request = CopyShardRequest {
             shard: shard.get(),
             log_index,
-            standalone,
+            ..CopyShardRequest::default()
         };
         let connection = self.replica(node, shard)?;
         let copied = connection.copy_shard(request);

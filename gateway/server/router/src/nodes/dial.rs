@@ -86,6 +86,15 @@ pub enum SystemError {
 /// Messages from a node, in order. The stream ends with the first error.
 pub type Incoming<T> = BoxStream<'static, Result<T, LinkError>>;
 
+/// A stream that is being opened.
+pub type Opening<T> = BoxFuture<'static, Result<Incoming<T>, LinkError>>;
+
+/// A single call to a node.
+pub type Call<T> = BoxFuture<'static, Result<T, NodeCallError>>;
+
+/// The answer to a single call, in several messages.
+pub type Parts<T> = BoxStream<'static, Result<T, NodeCallError>>;
+
 /// Makes connections.
 pub trait Dial: Send + Sync + 'static {
     /// Connects to `address` (`host:port`). The certificate must be that of `node`, or of any node if that is `None`.
@@ -105,28 +114,19 @@ pub trait NodeConnection: Send + Sync + 'static {
     ///
     /// # Errors
     /// The node refuses, or the connection is lost.
-    fn exchange(
-        &self,
-        commands: BoxStream<'static, CommandFrame>,
-    ) -> BoxFuture<'static, Result<Incoming<ReplyFrame>, LinkError>>;
+    fn exchange(&self, commands: BoxStream<'static, CommandFrame>) -> Opening<ReplyFrame>;
 
     /// Reports the cluster view and the leaders of shards, now and whenever they change.
     ///
     /// # Errors
     /// As for [`NodeConnection::exchange`].
-    fn watch(
-        &self,
-        request: WatchRequest,
-    ) -> BoxFuture<'static, Result<Incoming<ClusterEvent>, LinkError>>;
+    fn watch(&self, request: WatchRequest) -> Opening<ClusterEvent>;
 
     /// Reports the sites of the shards that the node leads, now and whenever they change.
     ///
     /// # Errors
     /// As for [`NodeConnection::exchange`].
-    fn watch_sites(
-        &self,
-        request: WatchSitesRequest,
-    ) -> BoxFuture<'static, Result<Incoming<SiteFrame>, LinkError>>;
+    fn watch_sites(&self, request: WatchSitesRequest) -> Opening<SiteFrame>;
 
     /// Proposes a command to the system shard. The node is given `time_limit` as the deadline.
     ///
@@ -142,7 +142,7 @@ pub trait NodeConnection: Send + Sync + 'static {
     ///
     /// # Errors
     /// See [`NodeCallError`]. By default, a connection cannot do this.
-    fn allow_founding(&self) -> BoxFuture<'static, Result<(), NodeCallError>> {
+    fn allow_founding(&self) -> Call<()> {
         Box::pin(async { Err(NodeCallError::NotConnected) })
     }
 
@@ -150,7 +150,7 @@ pub trait NodeConnection: Send + Sync + 'static {
     ///
     /// # Errors
     /// See [`NodeCallError`]. By default, a connection cannot do this.
-    fn inventory(&self) -> BoxFuture<'static, Result<InventoryResponse, NodeCallError>> {
+    fn inventory(&self) -> Call<InventoryResponse> {
         Box::pin(async { Err(NodeCallError::NotConnected) })
     }
 
@@ -158,10 +158,7 @@ pub trait NodeConnection: Send + Sync + 'static {
     ///
     /// # Errors
     /// See [`NodeCallError`]. By default, a connection cannot do this.
-    fn repair_system(
-        &self,
-        _request: RepairSystemRequest,
-    ) -> BoxFuture<'static, Result<RepairSystemResponse, NodeCallError>> {
+    fn repair_system(&self, _request: RepairSystemRequest) -> Call<RepairSystemResponse> {
         Box::pin(async { Err(NodeCallError::NotConnected) })
     }
 
@@ -169,10 +166,7 @@ pub trait NodeConnection: Send + Sync + 'static {
     ///
     /// # Errors
     /// See [`NodeCallError`]. By default, a connection cannot do this.
-    fn kept_sales(
-        &self,
-        _request: KeptSalesRequest,
-    ) -> BoxFuture<'static, Result<KeptSalesResponse, NodeCallError>> {
+    fn kept_sales(&self, _request: KeptSalesRequest) -> Call<KeptSalesResponse> {
         Box::pin(async { Err(NodeCallError::NotConnected) })
     }
 
@@ -180,20 +174,13 @@ pub trait NodeConnection: Send + Sync + 'static {
     ///
     /// # Errors
     /// See [`NodeCallError`].
-    fn status(
-        &self,
-        request: StatusRequest,
-        time_limit: Duration,
-    ) -> BoxFuture<'static, Result<StatusResponse, NodeCallError>>;
+    fn status(&self, request: StatusRequest, time_limit: Duration) -> Call<StatusResponse>;
 
     /// Sends reports until they end or the connection is lost. By default there is nowhere to send them.
     ///
     /// # Errors
     /// See [`NodeCallError`].
-    fn report_activity(
-        &self,
-        _reports: BoxStream<'static, GatewayReport>,
-    ) -> BoxFuture<'static, Result<(), NodeCallError>> {
+    fn report_activity(&self, _reports: BoxStream<'static, GatewayReport>) -> Call<()> {
         Box::pin(std::future::pending())
     }
 
@@ -201,11 +188,7 @@ pub trait NodeConnection: Send + Sync + 'static {
     ///
     /// # Errors
     /// See [`NodeCallError`].
-    fn activity(
-        &self,
-        _request: ActivityRequest,
-        _time_limit: Duration,
-    ) -> BoxFuture<'static, Result<ActivityResponse, NodeCallError>> {
+    fn activity(&self, _request: ActivityRequest, _time_limit: Duration) -> Call<ActivityResponse> {
         Box::pin(std::future::ready(Err(NodeCallError::NotConnected)))
     }
 
@@ -213,11 +196,7 @@ pub trait NodeConnection: Send + Sync + 'static {
     ///
     /// # Errors
     /// See [`NodeCallError`].
-    fn digest(
-        &self,
-        request: DigestRequest,
-        time_limit: Duration,
-    ) -> BoxFuture<'static, Result<DigestResponse, NodeCallError>>;
+    fn digest(&self, request: DigestRequest, time_limit: Duration) -> Call<DigestResponse>;
 
     /// A shard's [`StockAudit`](quorate_proto::counts::StockAudit) at a log index, in parts.
     ///
@@ -227,10 +206,7 @@ pub trait NodeConnection: Send + Sync + 'static {
         &self,
         request: AuditStockRequest,
         time_limit: Duration,
-    ) -> BoxFuture<
-        'static,
-        Result<BoxStream<'static, Result<AuditStockResponse, NodeCallError>>, NodeCallError>,
-    >;
+    ) -> Call<Parts<AuditStockResponse>>;
 
     /// Lets the node keep checkpoints for longer, or free them.
     ///
@@ -240,7 +216,7 @@ pub trait NodeConnection: Send + Sync + 'static {
         &self,
         _request: KeepCheckpointsRequest,
         _time_limit: Duration,
-    ) -> BoxFuture<'static, Result<(), NodeCallError>> {
+    ) -> Call<()> {
         Box::pin(std::future::ready(Err(NodeCallError::NotConnected)))
     }
 
@@ -248,11 +224,5 @@ pub trait NodeConnection: Send + Sync + 'static {
     ///
     /// # Errors
     /// See [`NodeCallError`].
-    fn copy_shard(
-        &self,
-        request: CopyShardRequest,
-    ) -> BoxFuture<
-        'static,
-        Result<BoxStream<'static, Result<SnapshotFrame, NodeCallError>>, NodeCallError>,
-    >;
+    fn copy_shard(&self, request: CopyShardRequest) -> Call<Parts<SnapshotFrame>>;
 }

@@ -30,7 +30,9 @@ use quorate_proto::{
 };
 use tonic::{Code, Request, Response, Status, Streaming, transport::Channel};
 
-use super::dial::{Dial, Incoming, LinkError, NodeCallError, NodeConnection, SystemError};
+use super::dial::{
+    Call, Dial, Incoming, LinkError, NodeCallError, NodeConnection, Opening, Parts, SystemError,
+};
 use crate::limits;
 
 /// Dials nodes with the gateway's certificate.
@@ -100,29 +102,20 @@ fn timed<T>(message: T, time_limit: Duration) -> Request<T> {
 }
 
 impl NodeConnection for GrpcConnection {
-    fn exchange(
-        &self,
-        commands: BoxStream<'static, CommandFrame>,
-    ) -> BoxFuture<'static, Result<Incoming<ReplyFrame>, LinkError>> {
+    fn exchange(&self, commands: BoxStream<'static, CommandFrame>) -> Opening<ReplyFrame> {
         let mut client = ShardClient::new(self.channel.clone())
             .max_decoding_message_size(limits::REPLY_FRAME_BYTES_MAX);
         async move { opened(client.exchange(Outgoing(commands)).await) }.boxed()
     }
 
-    fn watch(
-        &self,
-        request: WatchRequest,
-    ) -> BoxFuture<'static, Result<Incoming<ClusterEvent>, LinkError>> {
+    fn watch(&self, request: WatchRequest) -> Opening<ClusterEvent> {
         let mut client = self
             .cluster()
             .max_decoding_message_size(limits::VIEW_BYTES_MAX);
         async move { opened(client.watch(request).await) }.boxed()
     }
 
-    fn watch_sites(
-        &self,
-        request: WatchSitesRequest,
-    ) -> BoxFuture<'static, Result<Incoming<SiteFrame>, LinkError>> {
+    fn watch_sites(&self, request: WatchSitesRequest) -> Opening<SiteFrame> {
         let mut client = self
             .cluster()
             .max_decoding_message_size(limits::SITE_FRAME_BYTES_MAX);
@@ -144,79 +137,43 @@ impl NodeConnection for GrpcConnection {
         .boxed()
     }
 
-    fn allow_founding(&self) -> BoxFuture<'static, Result<(), NodeCallError>> {
+    fn allow_founding(&self) -> Call<()> {
         let mut client = self.cluster();
-        async move {
-            match client.allow_founding(AllowFoundingRequest {}).await {
-                Err(status) if status.code() == Code::Unimplemented => Err(NodeCallError::Refused(
-                    "its release founds a cluster only with `quorate node --bootstrap`".to_owned(),
-                )),
-                answered => answer(answered).map(drop),
-            }
-        }
-        .boxed()
+        async move { answer(client.allow_founding(AllowFoundingRequest {}).await).map(drop) }
+            .boxed()
     }
 
-    fn inventory(&self) -> BoxFuture<'static, Result<InventoryResponse, NodeCallError>> {
+    fn inventory(&self) -> Call<InventoryResponse> {
         let mut client = self.cluster();
         async move { answer(client.inventory(InventoryRequest {}).await) }.boxed()
     }
 
-    fn kept_sales(
-        &self,
-        request: KeptSalesRequest,
-    ) -> BoxFuture<'static, Result<KeptSalesResponse, NodeCallError>> {
+    fn kept_sales(&self, request: KeptSalesRequest) -> Call<KeptSalesResponse> {
         let mut client = self.cluster();
-        async move {
-            match client.kept_sales(request).await {
-                Err(status) if status.code() == Code::Unimplemented => Err(NodeCallError::Refused(
-                    "it runs a release before 1.2.0".to_owned(),
-                )),
-                answered => answer(answered),
-            }
-        }
-        .boxed()
+        async move { answer(client.kept_sales(request).await) }.boxed()
     }
 
-    fn repair_system(
-        &self,
-        request: RepairSystemRequest,
-    ) -> BoxFuture<'static, Result<RepairSystemResponse, NodeCallError>> {
+    fn repair_system(&self, request: RepairSystemRequest) -> Call<RepairSystemResponse> {
         let mut client = self.cluster();
         async move { answer(client.repair_system(request).await) }.boxed()
     }
 
-    fn status(
-        &self,
-        request: StatusRequest,
-        time_limit: Duration,
-    ) -> BoxFuture<'static, Result<StatusResponse, NodeCallError>> {
+    fn status(&self, request: StatusRequest, time_limit: Duration) -> Call<StatusResponse> {
         let mut client = self.cluster();
         async move { answer(client.status(timed(request, time_limit)).await) }.boxed()
     }
 
-    fn report_activity(
-        &self,
-        reports: BoxStream<'static, GatewayReport>,
-    ) -> BoxFuture<'static, Result<(), NodeCallError>> {
+    fn report_activity(&self, reports: BoxStream<'static, GatewayReport>) -> Call<()> {
         let mut client = self.cluster();
         async move { answer(client.report_activity(Outgoing(reports)).await).map(drop) }.boxed()
     }
 
-    fn activity(
-        &self,
-        request: ActivityRequest,
-        time_limit: Duration,
-    ) -> BoxFuture<'static, Result<ActivityResponse, NodeCallError>> {
+    fn activity(&self, request: ActivityRequest, time_limit: Duration) -> Call<ActivityResponse> {
         let mut client = self.cluster();
         async move { answer(client.activity(timed(request, time_limit)).await) }.boxed()
     }
 
-    fn digest(
-        &self,
-        request: DigestRequest,
-        time_limit: Duration,
-    ) -> BoxFuture<'static, Result<DigestResponse, NodeCallError>> {
+    fn digest(&self, request: DigestRequest, time_limit: Duration) -> Call<DigestResponse> {
         // It holds the shard's programs, as the view does.
         let mut client = self
             .cluster()
@@ -228,45 +185,20 @@ impl NodeConnection for GrpcConnection {
         &self,
         request: AuditStockRequest,
         time_limit: Duration,
-    ) -> BoxFuture<
-        'static,
-        Result<BoxStream<'static, Result<AuditStockResponse, NodeCallError>>, NodeCallError>,
-    > {
+    ) -> Call<Parts<AuditStockResponse>> {
         let mut client = self.cluster();
-        async move {
-            let parts = answer(client.audit_stock(timed(request, time_limit)).await)?;
-            Ok(parts
-                .map(|part| part.map_err(|status| call_error(&status)))
-                .boxed())
-        }
-        .boxed()
+        async move { parts(client.audit_stock(timed(request, time_limit)).await) }.boxed()
     }
 
-    fn keep_checkpoints(
-        &self,
-        request: KeepCheckpointsRequest,
-        time_limit: Duration,
-    ) -> BoxFuture<'static, Result<(), NodeCallError>> {
+    fn keep_checkpoints(&self, request: KeepCheckpointsRequest, time_limit: Duration) -> Call<()> {
         let mut client = self.cluster();
         let request = timed(request, time_limit);
         async move { answer(client.keep_checkpoints(request).await).map(drop) }.boxed()
     }
 
-    fn copy_shard(
-        &self,
-        request: CopyShardRequest,
-    ) -> BoxFuture<
-        'static,
-        Result<BoxStream<'static, Result<SnapshotFrame, NodeCallError>>, NodeCallError>,
-    > {
+    fn copy_shard(&self, request: CopyShardRequest) -> Call<Parts<SnapshotFrame>> {
         let mut client = self.cluster();
-        async move {
-            let frames = answer(client.copy_shard(request).await)?;
-            Ok(frames
-                .map(|frame| frame.map_err(|status| call_error(&status)))
-                .boxed())
-        }
-        .boxed()
+        async move { parts(client.copy_shard(request).await) }.boxed()
     }
 }
 
@@ -308,4 +240,13 @@ fn system_error(status: &Status) -> SystemError {
         Some(ErrorReason::OutcomeUnknown) | None => SystemError::OutcomeUnknown,
         Some(_) => SystemError::Refused(status.message().to_owned()),
     }
+}
+
+fn parts<T: Send + 'static>(
+    answered: Result<Response<Streaming<T>>, Status>,
+) -> Result<Parts<T>, NodeCallError> {
+    let parts = answer(answered)?;
+    Ok(parts
+        .map(|part| part.map_err(|status| call_error(&status)))
+        .boxed())
 }

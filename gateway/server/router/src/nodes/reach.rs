@@ -10,7 +10,11 @@ use std::{
     time::Duration,
 };
 
-use quorate_proto::{ids::NodeId, shard_map::ShardMap};
+use parking_lot::Mutex;
+use quorate_proto::{
+    ids::{ClusterVersion, NodeId},
+    shard_map::ShardMap,
+};
 
 use crate::limits;
 
@@ -32,6 +36,8 @@ pub struct Reach {
     current_until_ms: AtomicU64,
     has_served: AtomicBool,
     quorum_answers: AtomicBool,
+    /// See [`Nodes::outdated_cluster`](super::Nodes::outdated_cluster).
+    pub(super) outdated_cluster: Mutex<Option<ClusterVersion>>,
 }
 
 impl Reach {

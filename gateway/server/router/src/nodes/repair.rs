@@ -9,7 +9,6 @@ mod plan;
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use quorate_gateway_view::versions::Feature;
 use quorate_proto::{
     admin::{LostShard, PlanRepairResponse, RepairShardsResponse},
     audit::OperatorAction,
@@ -125,12 +124,6 @@ impl Nodes {
             .directory
             .view()
             .ok_or(RepairError::Unavailable)?;
-        if !Feature::Repairs.is_on(&map) {
-            let version = map.view().cluster_version;
-            return Err(RepairError::Refused(format!(
-                "a repair needs cluster version 4, but the cluster is at {version}: see \"A lost majority\" in docs/operating/recovery.md"
-            )));
-        }
         let ask = async |node: NodeId| {
             let asked = self.connected(node).ok()?.inventory();
             let answer = self.in_time(limits::INVENTORY_TIMEOUT, asked).await.ok()?;
@@ -151,15 +144,8 @@ impl Nodes {
     /// This gateway's view, once it has this version or the time for that has passed.
     async fn view_from(&self, version: u64) -> Option<Arc<ShardMap>> {
         let Context { directory, env, .. } = &*self.context;
-        let arrives = async {
-            loop {
-                let seen = directory.revision();
-                if directory.view().is_some_and(|it| it.version() >= version) {
-                    return;
-                }
-                directory.changed_since(seen).await;
-            }
-        };
+        let has_arrived = || directory.view().is_some_and(|map| map.version() >= version);
+        let arrives = directory.wait_until(has_arrived);
         // A real loss must stay repairable even if that view never arrives.
         let _ = env.timeout(limits::NEWER_VIEW_WAIT, arrives).await;
         directory.view()
@@ -235,21 +221,12 @@ impl Nodes {
                 .leader(*shard)
                 .is_some_and(|it| it.term >= number * REPAIR_STEP)
         };
-        loop {
-            let seen = directory.revision();
-            if directory
-                .view()
-                .is_some_and(|map| map.view().repairs() >= number)
-                && shards.iter().all(is_led)
-            {
-                return Ok(());
-            }
-            let changed = env.timeout(
-                deadline.saturating_sub(env.monotonic()),
-                directory.changed_since(seen),
-            );
-            changed.await.or(Err(RepairError::OutcomeUnknown))?;
-        }
+        let repairs = || directory.view().map(|map| map.view().repairs());
+        let led = directory.wait_until(|| repairs() >= Some(number) && shards.iter().all(is_led));
+        let time_left = deadline.saturating_sub(env.monotonic());
+        env.timeout(time_left, led)
+            .await
+            .or(Err(RepairError::OutcomeUnknown))
     }
 }
 

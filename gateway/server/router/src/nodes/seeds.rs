@@ -5,8 +5,9 @@
 //! founding, it never changes to another one.
 
 use futures_util::{StreamExt as _, future::join_all, stream::FuturesUnordered};
+use quorate_gateway_view::versions;
 use quorate_link::client::cause_of;
-use quorate_proto::cluster::ClusterView;
+use quorate_proto::{cluster::ClusterView, ids::ClusterVersion};
 
 use super::{
     Context, Nodes,
@@ -26,6 +27,8 @@ enum SeedError {
     Events(#[from] EventsEnd),
     #[error("it sent no view of this cluster")]
     NoView,
+    #[error("the cluster is at version {0}, which this release does not serve")]
+    Outdated(ClusterVersion),
 }
 
 /// Never returns.
@@ -113,6 +116,12 @@ async fn read_view(context: &Context, address: &str) -> Result<Report, SeedError
         let mut report = Report::default();
         while !report.view().is_some_and(is_ours) {
             events.read_into(&mut report).await?;
+        }
+        // A version never falls, and nodes are dialled only once a seed's view is taken. So no older view can arrive later.
+        let version = report.view().map(|view| view.cluster_version);
+        if let Some(version) = version.filter(|version| *version < versions::OLDEST) {
+            *context.reach.outdated_cluster.lock() = Some(version);
+            return Err(SeedError::Outdated(version));
         }
         Ok(report)
     };

@@ -65,11 +65,8 @@ fn sale(sale: &Sale, program: &Program) -> Value {
     let purchase = sale.to_purchase_elsewhere(Some(program.first_product()), program.zone());
     let lines = sale.lines().map(|it| program.line(it.product, it.kept));
     let lines = lines.map(|it| json!({ "product": it.product, "quantity": it.quantity }));
-    let is_open = sale
-        .details
-        .as_ref()
-        .is_some_and(|it| it.asked.is_some() && it.settlement.is_none());
-    json!({ "day": ms(purchase.sold_at), "isOpen": is_open, "lines": Value::from_iter(lines) })
+
+    json!({ "day": ms(purchase.sold_at), "isOpen": sale.is_unsettled(), "lines": Value::from_iter(lines) })
 }
 
 fn ms(time: Option<Timestamp>) -> Option<i64> {

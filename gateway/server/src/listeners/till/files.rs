@@ -63,7 +63,6 @@ const FILES: &[File] = &[
     file!("/machine.js", "till/machine.js"),
     file!("/memory.js", "till/memory.js"),
     file!("/menu.js", "till/menu.js"),
-    file!("/offer.js", "till/offer.js"),
     file!("/offline-rule.js", "till/offline-rule.js"),
     file!("/outbox.js", "till/outbox.js"),
     file!("/pace.js", "till/pace.js"),
@@ -113,9 +112,6 @@ const VENDORED: [&str; 2] = ["/libraries.js", "/qr.js"];
 /// It gets the digests of all other files at its end. When one changes, browsers install it again.
 const WORKER: File = file!("/worker.js", "till/worker.js");
 
-/// With this header, a worker says which digest it expects of a file.
-const DIGEST_HEADER: &str = "quorate-digest";
-
 /// The contract, from which the page learns the messages.
 const CONTRACT: &str = "/contract.bin";
 
@@ -158,7 +154,6 @@ impl Files {
     ) -> Answer {
         let edition = self.edition(program);
         let answer = match edition.by_path.get(path) {
-            Some(_) if is_stored_unchecked(path, request) => Answer::empty(StatusCode::CONFLICT),
             Some(file) => {
                 let whole = || Answer::ok(web::content_type(path), file.body.clone());
                 let answer = Tag::of_digest(&file.digest).answer(request, whole);
@@ -210,16 +205,6 @@ impl Content {
             compressed: OnceLock::new(),
         }
     }
-}
-
-/// Whether the worker of a release before 1.2 asks for a script. It stores what it gets without comparing the digest, so it would mix
-/// this release into its own. Refusing makes its installation fail, and the till keeps its last copy.
-fn is_stored_unchecked(path: &str, request: &HeaderMap) -> bool {
-    // A page asks for a script with the destination `script`, and a client that is no browser names none.
-    let is_fetched = request
-        .get("sec-fetch-dest")
-        .is_some_and(|it| it == "empty");
-    is_script(path) && is_fetched && !request.contains_key(DIGEST_HEADER)
 }
 
 fn is_script(path: &str) -> bool {
@@ -301,20 +286,6 @@ mod tests {
             assert_eq!(again.status, status, "{path}");
             assert_eq!(again.headers["cache-control"], "no-cache");
         }
-    }
-
-    #[test]
-    fn a_worker_that_compares_no_digests_gets_no_script() {
-        let status = |path, request: &[_]| {
-            files(&[], vec![])
-                .answer(path, &headers(request), None)
-                .status
-        };
-        let fetched = ("sec-fetch-dest", "empty");
-        assert_eq!(status("/app.js", &[fetched]), 409);
-        assert_eq!(status("/app.js", &[fetched, (DIGEST_HEADER, "0")]), 200);
-        assert_eq!(status("/app.js", &[("sec-fetch-dest", "script")]), 200);
-        assert_eq!(status(CONTRACT, &[fetched]), 200);
     }
 
     #[test]

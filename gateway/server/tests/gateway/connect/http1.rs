@@ -106,8 +106,7 @@ async fn tills_and_cards_have_tls_unless_they_listen_on_loopback() {
 
 #[tokio::test]
 async fn a_connection_sells_after_a_call_that_was_rejected_before_its_body() {
-    let cluster = TestCluster::start().await;
-    let token = cluster.token().await;
+    let (cluster, token) = TestCluster::with_token().await;
     for protocols in [&["http/1.1"][..], &[]] {
         let mut connection = Connection::open(&cluster, protocols).await;
         connection.write(&head("old")).await;

@@ -6,32 +6,35 @@ use std::{net::SocketAddr, time::Duration};
 
 use bytes::Bytes;
 use ed25519_dalek::{Signer as _, SigningKey};
+use futures_util::FutureExt as _;
+use node::{Received, Reply, ScriptedNode};
 use quorate_gateway::{
     GatewayConfig, GatewayError, LOOKUPS_PER_MINUTE_MAX, Listening, PAPER_SALES_PER_DAY_MAX,
     PublicConfig, RotatingKeys, TerminalsConfig, pepper_name,
 };
+use quorate_gateway_view::versions::OLDEST;
 use quorate_link::{
-    ChannelOptions, ConnectError, Env, Integration, IntegrationRole, Role, TlsClient, TlsMaterial,
+    ChannelOptions, ConnectError, Env, Integration, IntegrationRole, Operator, OperatorRole, Role,
+    TlsClient, TlsMaterial,
     certs::{CertificateAuthority, GATEWAY_SERVER_NAME, VALID_FOR_DEVELOPMENT},
 };
 use quorate_proto::{
-    admin::{self, admin_client::AdminClient},
+    admin::{self, GetStatusRequest, admin_client::AdminClient},
     cluster::{ClusterView, NodeInfo, ShardInfo},
     ids::{Epoch, NodeId, ReplicaId, ShardId},
     pepper::Peppers,
     program::Program,
     ring::even_split,
+    status::{ErrorReason, METADATA_FIELD, metadata_of, reason_of},
     v1::{
-        CheckRequest, CitizenId, GetChallengeRequest, OpenSessionRequest, RecordRequest,
-        ration_client::RationClient, sessions_client::SessionsClient, slips_client::SlipsClient,
-        stock_client::StockClient,
+        self, CheckRequest, CitizenId, GetChallengeRequest, OpenSessionRequest,
+        OpenSessionResponse, RecordRequest, ration_client::RationClient,
+        sessions_client::SessionsClient, slips_client::SlipsClient, stock_client::StockClient,
     },
     version::SupportedVersions,
 };
 use tokio::sync::oneshot;
-use tonic::{Request, transport::Channel};
-
-use node::{Received, Reply, ScriptedNode};
+use tonic::{Request, Status, transport::Channel};
 
 pub(crate) const CLUSTER_ID: &str = "demo";
 pub(crate) const SITE: &str = "11841176";
@@ -61,14 +64,61 @@ pub(crate) struct TestCluster {
     pub(crate) metrics: SocketAddr,
     pub(crate) env: Env,
     shards: u32,
-    stop: Option<oneshot::Sender<()>>,
+    gateways: Vec<Gateway>,
+}
+
+/// A gateway that runs until it is stopped or dropped.
+pub(crate) struct Gateway {
+    stop: oneshot::Sender<()>,
     stopped: oneshot::Receiver<Result<(), GatewayError>>,
+}
+
+impl Gateway {
+    pub(crate) async fn start(config: GatewayConfig, env: &Env) -> (Listening, Gateway) {
+        let (ready, listening) = oneshot::channel();
+        let (stop, stopping) = oneshot::channel();
+        let (ended, stopped) = oneshot::channel();
+        let run = quorate_gateway::run(config, env.clone(), ready, stopping.map(drop).boxed());
+        drop(env.spawn("gateway", async move { drop(ended.send(run.await)) }));
+        (listening.await.unwrap(), Gateway { stop, stopped })
+    }
+
+    /// Returns when the gateway has ended.
+    pub(crate) async fn stop(self) -> Result<(), GatewayError> {
+        drop(self.stop);
+        self.stopped.await.unwrap()
+    }
 }
 
 impl TestCluster {
     /// One data shard on three nodes; node 1 leads it and the system shard.
     pub(crate) async fn start() -> TestCluster {
         TestCluster::start_sharded(1).await
+    }
+
+    /// A new cluster, and a terminal that sells.
+    pub(crate) async fn with_terminal() -> (TestCluster, Terminal<RationClient<Channel>>) {
+        TestCluster::start().await.and(TestCluster::ration).await
+    }
+
+    /// A new cluster, and a terminal that keeps its site's stock.
+    pub(crate) async fn with_stock() -> (TestCluster, Terminal<StockClient<Channel>>) {
+        TestCluster::start().await.and(TestCluster::stock).await
+    }
+
+    /// A new cluster, and an operator's client.
+    pub(crate) async fn with_operator() -> (TestCluster, AdminClient<Channel>) {
+        TestCluster::start().await.and(TestCluster::operator).await
+    }
+
+    /// A new cluster, and the device's session token.
+    pub(crate) async fn with_token() -> (TestCluster, String) {
+        TestCluster::start().await.and(TestCluster::token).await
+    }
+
+    async fn and<C>(self, connect: impl AsyncFnOnce(&TestCluster) -> C) -> (TestCluster, C) {
+        let client = connect(&self).await;
+        (self, client)
     }
 
     /// As [`TestCluster::start`], with this number of data shards.
@@ -83,7 +133,12 @@ impl TestCluster {
         let limit = |config: &mut GatewayConfig| {
             config.terminals.as_mut().unwrap().lookups_per_minute = lookups_per_minute;
         };
-        let cluster = TestCluster::start_with(1, limit).await;
+        TestCluster::start_configured(limit).await
+    }
+
+    /// As [`TestCluster::start`], with a changed configuration of the gateway.
+    pub(crate) async fn start_configured(change: impl FnOnce(&mut GatewayConfig)) -> TestCluster {
+        let cluster = TestCluster::start_with(1, change).await;
         cluster.elect(1, 1);
         cluster
     }
@@ -109,26 +164,12 @@ impl TestCluster {
             node.publish(Some(view(&addresses, shards)), vec![]);
         }
 
-        let (ready, listening) = oneshot::channel();
-        let (stop, stopping) = oneshot::channel::<()>();
-        let (ended, stopped) = oneshot::channel();
         let mut config = gateway_config(&authority, addresses);
         change(&mut config);
-        let run = quorate_gateway::run(
-            config,
-            env.clone(),
-            ready,
-            Box::pin(async {
-                let _ = stopping.await;
-            }),
-        );
-        drop(env.spawn("gateway", async move {
-            let _ = ended.send(run.await);
-        }));
+        let (listening, first_gateway) = Gateway::start(config, &env).await;
         for node in &nodes {
             node.connected().await;
         }
-        let listening = listening.await.unwrap();
         TestCluster {
             gateway: listening.terminals.unwrap(),
             public: listening.public.unwrap(),
@@ -138,8 +179,7 @@ impl TestCluster {
             nodes,
             shards,
             env,
-            stop: Some(stop),
-            stopped,
+            gateways: vec![first_gateway],
         }
     }
 
@@ -150,22 +190,37 @@ impl TestCluster {
 
     /// As [`TestCluster::change_gateway`], with a changed configuration.
     pub(crate) async fn change_gateway_with(&mut self, change: impl FnOnce(&mut GatewayConfig)) {
-        let (ready, listening) = oneshot::channel();
-        let addresses = self.nodes.iter().map(|node| node.address.clone()).collect();
-        let mut config = gateway_config(&self.authority, addresses);
+        let mut config = gateway_config(&self.authority, self.addresses());
         change(&mut config);
-        let run = quorate_gateway::run(
-            config,
-            self.env.clone(),
-            ready,
-            Box::pin(std::future::pending()),
-        );
-        drop(self.env.spawn("another gateway", async move {
-            run.await.unwrap();
-        }));
-        let listening = listening.await.unwrap();
+        let (listening, gateway) = Gateway::start(config, &self.env).await;
+        self.gateways.push(gateway);
         self.gateway = listening.terminals.unwrap();
         self.metrics = listening.metrics.unwrap();
+    }
+
+    pub(crate) fn addresses(&self) -> Vec<String> {
+        self.nodes.iter().map(|node| node.address.clone()).collect()
+    }
+
+    /// The usual view of all nodes, as this version of it.
+    pub(crate) fn view(&self, version: u64) -> ClusterView {
+        ClusterView {
+            version,
+            ..view(&self.addresses(), self.shards)
+        }
+    }
+
+    /// Publishes a view at all nodes, and waits until the gateway has it.
+    pub(crate) async fn publish(&self, view: &ClusterView) {
+        for node in &self.nodes {
+            node.publish(Some(view.clone()), vec![]);
+        }
+        let mut operator = self.operator().await;
+        let has_arrived = async || {
+            let status = operator.get_status(GetStatusRequest {}).await.unwrap();
+            status.get_ref().view_version == view.version
+        };
+        self.until("the view", has_arrived).await;
     }
 
     /// Waits until the condition holds.
@@ -210,18 +265,19 @@ impl TestCluster {
     /// A connection with the certificate of a role.
     pub(crate) async fn channel_as(&self, role: Role) -> Channel {
         let issued = self.authority.issue(&role, &[]).unwrap();
-        let material = self.authority.material(&issued);
-        let client = TlsClient::new(&material, &self.env).unwrap();
-        self.connect(&client).await.unwrap()
+        self.channel_with(self.authority.material(&issued)).await
     }
 
     /// A connection with the certificate of a connected system that is named after its role.
     pub(crate) async fn channel_of(&self, role: IntegrationRole) -> Channel {
         let system = Integration::new(role.name(), role);
-        let issued = self
-            .authority
-            .issue_integration(&system, VALID_FOR_DEVELOPMENT);
-        let material = self.authority.material(&issued.unwrap());
+        let authority = &self.authority;
+        let issued = authority.issue_integration(&system, VALID_FOR_DEVELOPMENT);
+        self.channel_with(authority.material(&issued.unwrap()))
+            .await
+    }
+
+    async fn channel_with(&self, material: TlsMaterial) -> Channel {
         let client = TlsClient::new(&material, &self.env).unwrap();
         self.connect(&client).await.unwrap()
     }
@@ -236,12 +292,25 @@ impl TestCluster {
         client.connect(&address, GATEWAY_SERVER_NAME, options).await
     }
 
+    /// Logs the device in.
+    pub(crate) async fn log_in(&self, for_slips: bool) -> Result<OpenSessionResponse, Status> {
+        let mut sessions = SessionsClient::new(self.channel().await);
+        let mut request = open_session(challenge(&mut sessions).await, &device_key());
+        request.for_slips = for_slips;
+        Ok(sessions.open_session(request).await?.into_inner())
+    }
+
     /// Logs the device in and returns its session token.
     pub(crate) async fn token(&self) -> String {
-        let mut sessions = SessionsClient::new(self.channel().await);
-        let request = open_session(challenge(&mut sessions).await, &device_key());
-        let opened = sessions.open_session(request).await.unwrap();
-        opened.into_inner().token
+        self.log_in(false).await.unwrap().token
+    }
+
+    /// A terminal that sells on a new connection, in a session that it has already.
+    pub(crate) async fn resume(&self, token: &str) -> Terminal<RationClient<Channel>> {
+        Terminal {
+            token: token.to_owned(),
+            client: RationClient::new(self.channel().await),
+        }
     }
 
     /// An operator's client.
@@ -271,10 +340,9 @@ impl TestCluster {
         }
     }
 
-    /// Stops the gateway and waits for its end.
+    /// Stops the first gateway and waits for its end.
     pub(crate) async fn stop(mut self) -> Result<(), GatewayError> {
-        drop(self.stop.take());
-        (&mut self.stopped).await.unwrap()
+        self.gateways.remove(0).stop().await
     }
 }
 
@@ -303,10 +371,92 @@ impl<C> Terminal<C> {
     }
 }
 
-pub(crate) fn with_authorization<T>(message: T, header: &str) -> Request<T> {
+/// Gives a terminal the calls of its client, with the session token and the usual deadline.
+macro_rules! calls {
+    ($client:ident: $($method:ident($request:ident) -> $response:ty;)*) => {
+        impl Terminal<$client<Channel>> {
+            $(pub(crate) async fn $method(&self, message: v1::$request) -> Result<$response, Status> {
+                Ok(self.client.clone().$method(self.request(message)).await?.into_inner())
+            })*
+        }
+    };
+}
+
+calls! { RationClient:
+    record(RecordRequest) -> v1::RecordResponse;
+    check(CheckRequest) -> v1::CheckResponse;
+    void(VoidRequest) -> v1::VoidResponse;
+    list_sales(ListSalesRequest) -> v1::ListSalesResponse;
+}
+
+calls! { StockClient:
+    receive_stock(ReceiveStockRequest) -> v1::StockResponse;
+    adjust_stock(AdjustStockRequest) -> v1::StockResponse;
+    set_held(SetHeldRequest) -> v1::StockResponse;
+    stop_sales(StopSalesRequest) -> v1::StockResponse;
+    resume_sales(ResumeSalesRequest) -> v1::StockResponse;
+    set_notice(SetNoticeRequest) -> v1::SetNoticeResponse;
+    get_stock(GetStockRequest) -> v1::GetStockResponse;
+    list_site_sales(ListSiteSalesRequest) -> tonic::Streaming<v1::ListSiteSalesResponse>;
+}
+
+impl Terminal<RationClient<Channel>> {
+    /// Records the usual sale.
+    pub(crate) async fn sell(&self) -> Result<v1::RecordResponse, Status> {
+        self.sell_within(TIMEOUT).await
+    }
+
+    /// The same with this deadline.
+    pub(crate) async fn sell_within(
+        &self,
+        timeout: Duration,
+    ) -> Result<v1::RecordResponse, Status> {
+        let sale = self.request_within(timeout, record(REQUEST_ID));
+        Ok(self.client.clone().record(sale).await?.into_inner())
+    }
+}
+
+pub(crate) trait Refused {
+    /// Asserts that the call has failed for this reason, and returns the error.
+    fn refused(self, reason: ErrorReason) -> Status;
+}
+
+impl<T: std::fmt::Debug> Refused for Result<T, Status> {
+    #[track_caller]
+    fn refused(self, reason: ErrorReason) -> Status {
+        let status = self.unwrap_err();
+        assert_eq!(reason_of(&status), Some(reason), "{status:?}");
+        status
+    }
+}
+
+/// An operator who has only this role.
+pub(crate) fn operator_with(name: &str, role: OperatorRole) -> Role {
+    let (name, roles) = (name.to_owned(), [role].into());
+    Role::Operator(Operator { name, roles })
+}
+
+/// Asserts the reason of an error, and the field that the error names.
+#[track_caller]
+pub(crate) fn assert_field(status: &Status, reason: ErrorReason, field: &str) {
+    let named = metadata_of(status, METADATA_FIELD);
+    let found = (reason_of(status), named.as_deref());
+    assert_eq!(found, (Some(reason), Some(field)), "{status:?}");
+}
+
+pub(crate) fn within<T>(timeout: Duration, message: T) -> Request<T> {
     let mut request = Request::new(message);
-    let metadata = request.metadata_mut();
-    metadata.insert("authorization", header.parse().unwrap());
+    request.set_timeout(timeout);
+    request
+}
+
+pub(crate) fn with_authorization<T>(message: T, header: &str) -> Request<T> {
+    with_header(message, "authorization", header)
+}
+
+pub(crate) fn with_header<T>(message: T, name: &'static str, value: &str) -> Request<T> {
+    let mut request = Request::new(message);
+    request.metadata_mut().insert(name, value.parse().unwrap());
     request
 }
 
@@ -316,12 +466,16 @@ pub(crate) fn device_key() -> SigningKey {
 
 /// A fresh challenge for the device.
 pub(crate) async fn challenge(sessions: &mut SessionsClient<Channel>) -> Bytes {
-    let request = GetChallengeRequest {
-        site_code: SITE.into(),
-        device_id: DEVICE.into(),
-    };
-    let issued = sessions.get_challenge(request).await.unwrap();
+    let issued = sessions.get_challenge(device_at(SITE)).await.unwrap();
     issued.into_inner().challenge
+}
+
+pub(crate) fn device_at(site: &str) -> GetChallengeRequest {
+    let (site_code, device_id) = (site.into(), DEVICE.into());
+    GetChallengeRequest {
+        site_code,
+        device_id,
+    }
 }
 
 /// The device's answer to a challenge, signed with `key`.
@@ -336,11 +490,21 @@ pub(crate) fn open_session(challenge: Bytes, key: &SigningKey) -> OpenSessionReq
     }
 }
 
+pub(crate) fn id(scheme: &str, number: &str) -> CitizenId {
+    let (scheme, number) = (scheme.into(), number.into());
+    CitizenId { scheme, number }
+}
+
 pub(crate) fn citizen(number: &str) -> Option<CitizenId> {
-    Some(CitizenId {
-        scheme: "KR-RRN".into(),
-        number: number.into(),
-    })
+    Some(id("KR-RRN", number))
+}
+
+/// The usual sale, to another person.
+pub(crate) fn sale_to(scheme: &str, number: &str) -> RecordRequest {
+    RecordRequest {
+        citizen: Some(id(scheme, number)),
+        ..record(REQUEST_ID)
+    }
 }
 
 /// Two masks for [`CITIZEN`].
@@ -364,31 +528,36 @@ pub(crate) fn check() -> CheckRequest {
     }
 }
 
+/// Undoes the sale of [`REQUEST_ID`].
+pub(crate) fn void() -> v1::VoidRequest {
+    v1::VoidRequest {
+        request_id: "0190f3a2-7c1b-7d4e-8f00-1234567890ac".into(),
+        citizen: citizen(CITIZEN),
+        program: "mask".into(),
+        sale_request_id: REQUEST_ID.into(),
+        sealed_citizen: None,
+    }
+}
+
+/// The masks that [`CITIZEN`] has bought.
+pub(crate) fn list_sales(for_paper_list: bool) -> v1::ListSalesRequest {
+    v1::ListSalesRequest {
+        citizen: citizen(CITIZEN),
+        program: "mask".into(),
+        for_paper_list,
+    }
+}
+
 /// Where a gateway listens that runs with a changed configuration. It is stopped again.
 pub(crate) async fn listening_with(change: impl FnOnce(&mut GatewayConfig)) -> Listening {
     let authority = CertificateAuthority::new(CLUSTER_ID).unwrap();
-    let (ready, listening) = oneshot::channel();
     let mut config = gateway_config(&authority, vec!["127.0.0.1:1".to_owned()]);
     change(&mut config);
     if config.terminals.is_none() {
         config.tls = public_material(&authority).into();
     }
-    let (stop, stopping) = oneshot::channel::<()>();
-    let run = quorate_gateway::run(
-        config,
-        Env::system(),
-        ready,
-        Box::pin(async {
-            let _ = stopping.await;
-        }),
-    );
-    let listening = async {
-        let listening = listening.await.unwrap();
-        drop(stop);
-        listening
-    };
-    let (listening, ended) = tokio::join!(listening, run);
-    ended.unwrap();
+    let (listening, gateway) = Gateway::start(config, &Env::system()).await;
+    gateway.stop().await.unwrap();
     listening
 }
 
@@ -463,11 +632,15 @@ pub(crate) fn view(addresses: &[String], shards: u32) -> ClusterView {
         incarnation: 1,
         address: address.clone(),
         zone: String::new(),
-        supported: SupportedVersions::default(),
+        supported: SupportedVersions {
+            first: OLDEST,
+            last: OLDEST,
+        },
     };
     ClusterView {
         version: 1,
         cluster_id: CLUSTER_ID.into(),
+        cluster_version: OLDEST,
         nodes: (1..).zip(addresses).map(node).collect(),
         shards: std::iter::once(shard(0, None)).chain(data).collect(),
         programs: vec![Program::try_from(program()).unwrap().with_version(1)],

@@ -7,7 +7,7 @@ use std::{
     time::Duration,
 };
 
-use futures_util::{Stream, StreamExt as _, stream};
+use futures_util::{Stream, StreamExt as _, future::BoxFuture, stream};
 use prost::Message as _;
 use quorate_link::{ClientAuth, Env, Role, TlsServer, certs::CertificateAuthority};
 use quorate_proto::{
@@ -15,19 +15,20 @@ use quorate_proto::{
     cluster::{ClusterView, SettingChange, SystemOutcome},
     command::CommandBody,
     counts::{ShardSummary, StockAudit},
+    desk::DeskOutcome,
     encoding::{decode, encode},
-    ids::{FoundingId, NodeId, ProductId, RuleId, SiteCode, SiteType},
+    ids::{ClassId, FoundingId, NodeId, ProductId, ProgramId, RuleId, SiteCode, SiteType},
     internal::{
-        ActivityRequest, ActivityResponse, AuditStockRequest, AuditStockResponse,
-        AwaitMergeRequest, AwaitMergeResponse, ClusterEvent, CommandFrame, CompareSalesRequest,
-        CompareSalesResponse, CopyShardRequest, DeliverStockRequest, DeliverStockResponse,
-        DigestRequest, DigestResponse, GatewayReport, InventoryRequest, InventoryResponse,
-        KeepCheckpointsRequest, KeepCheckpointsResponse, KeptSalesRequest, KeptSalesResponse,
-        Leadership, ProposeForNodeRequest, ProposeSystemRequest, ProposeSystemResponse, QueryReply,
-        Refusal, RepairSystemRequest, RepairSystemResponse, ReplyFrame, ReportActivityResponse,
-        ShardCommand, ShardReply, SiteFrame, SnapshotFrame, StatusRequest, StatusResponse,
-        WatchRequest, WatchSitesRequest, WriteReply, cluster_server, refusal::Kind, shard_command,
-        shard_reply, shard_server,
+        ActivityRequest, ActivityResponse, AllowFoundingRequest, AllowFoundingResponse,
+        AuditStockRequest, AuditStockResponse, AwaitMergeRequest, AwaitMergeResponse, ClusterEvent,
+        CommandFrame, CompareSalesRequest, CompareSalesResponse, CopyShardRequest,
+        DeliverStockRequest, DeliverStockResponse, DigestRequest, DigestResponse, GatewayReport,
+        InventoryRequest, InventoryResponse, KeepCheckpointsRequest, KeepCheckpointsResponse,
+        KeptSalesRequest, KeptSalesResponse, Leadership, ProposeForNodeRequest,
+        ProposeSystemRequest, ProposeSystemResponse, QueryReply, Refusal, RepairSystemRequest,
+        RepairSystemResponse, ReplyFrame, ReportActivityResponse, ShardCommand, ShardReply,
+        SiteFrame, SnapshotFrame, StatusRequest, StatusResponse, WatchRequest, WatchSitesRequest,
+        WriteReply, cluster_server, refusal::Kind, shard_command, shard_reply, shard_server,
     },
     outcome::{
         CommandError, CommandErrorKind, Outcome, PutDeviceOutcome, PutSitesOutcome, RecordOutcome,
@@ -35,9 +36,10 @@ use quorate_proto::{
     },
     query::{Answer, DeviceAnswer, DevicesAnswer, Page, Query, StockAnswer},
     reach::PROBE_SHARD,
-    sale::{Verdict, Window},
-    site::{Region, SiteProfile},
-    stock::StockRecord,
+    register::{HolderAnswer, RegisterRow},
+    sale::{SaleKind, Verdict, Window},
+    site::{Region, SiteProfile, SiteState},
+    stock::{SiteSale, StockRecord},
 };
 use tokio::{
     net::TcpListener,
@@ -75,6 +77,10 @@ impl Received {
                 shard_command::Body::Query(bytes) => Body::Query(decode("query", bytes).unwrap()),
             },
         }
+    }
+
+    fn is_login(&self) -> bool {
+        matches!(self.query(), Some(Query::Device { .. }))
     }
 
     /// The command, if it is not a query.
@@ -157,7 +163,7 @@ pub(crate) fn in_turn(
 ) -> impl Fn(&Received) -> Reply {
     let replies: Mutex<VecDeque<Reply>> = Mutex::new(replies.into_iter().collect());
     move |received: &Received| {
-        if let Some(Query::Device { .. }) = received.query() {
+        if received.is_login() {
             return succeed(received);
         }
         let next = replies.lock().unwrap().pop_front();
@@ -188,13 +194,8 @@ fn outcome_of(command: &CommandBody) -> Outcome {
         | CommandBody::RecordLateSlip(_)
         | CommandBody::ReviewLargeSale(_)
         | CommandBody::ReviewListedSlip(_) => Outcome::Slip(SlipOutcome {
-            result: SlipResult::Accepted,
-            over_by: 0,
             remaining: 1,
-            irregularity: None,
-            irregularity_detail: None,
-            product: None,
-            undone_at_ms: None,
+            ..slip_outcome(SlipResult::Accepted)
         }),
         CommandBody::VoidSale(_) => Outcome::Void(VoidOutcome {
             refused: None,
@@ -276,17 +277,92 @@ fn answer_to(query: &Query) -> Answer {
         }
         Query::Audit { .. } => Answer::Audit(Vec::new()),
         Query::LogPosition => Answer::LogPosition,
-        Query::Holder { .. } => Answer::Holder(quorate_proto::register::HolderAnswer {
-            row: None,
-            class: quorate_proto::ids::ClassId::other(),
-            rule: None,
-            standings: Vec::new(),
-            denials: Vec::new(),
-            now_ms: 0,
-        }),
+        Query::Holder { .. } => holder(None),
         Query::Balance(_) => Answer::Balance(Default::default()),
         Query::Log { .. } => Answer::Log(None),
         Query::FrozenRecord { .. } => Answer::FrozenRecord(last_page(Vec::new())),
+    }
+}
+
+/// A holder with this row, who has bought nothing.
+pub(crate) fn holder(row: Option<RegisterRow>) -> Answer {
+    Answer::Holder(HolderAnswer {
+        row,
+        class: row.map_or(ClassId::other(), |row| row.entitlement.class),
+        rule: None,
+        standings: Vec::new(),
+        denials: Vec::new(),
+        now_ms: 0,
+    })
+}
+
+/// As [`succeed`], where an operator has accepted the device's slips until this time.
+pub(crate) fn accept_slips(received: &Received, until_ms: Option<i64>) -> Reply {
+    let mut reply = succeed(received);
+    if let Reply::Answer(Answer::Device(device)) = &mut reply {
+        device.slips_until_ms = until_ms;
+    }
+    reply
+}
+
+/// What a leader replies to a sale that it has recorded before.
+pub(crate) fn repeat(received: &Received, undone_at_ms: Option<i64>) -> Reply {
+    let mut reply = succeed(received);
+    if let Reply::Outcome(Outcome::Record(record)) = &mut reply {
+        (record.repeated, record.undone_at_ms) = (true, undone_at_ms);
+    }
+    reply
+}
+
+pub(crate) fn slip_outcome(result: SlipResult) -> SlipOutcome {
+    SlipOutcome {
+        result,
+        over_by: 0,
+        remaining: 0,
+        irregularity: None,
+        irregularity_detail: None,
+        product: None,
+        undone_at_ms: None,
+    }
+}
+
+/// A sale of masks, as its site keeps it.
+pub(crate) fn site_sale(kind: SaleKind, quantity: u32, over_by: u32) -> SiteSale {
+    SiteSale {
+        program: ProgramId::parse("mask").unwrap(),
+        product: product(),
+        quantity,
+        kind,
+        over_by,
+        voided_at_ms: None,
+        granted: None,
+        line: None,
+        flag: None,
+    }
+}
+
+/// The site of the device, open and without stock.
+pub(crate) fn site_state() -> SiteState {
+    SiteState {
+        profile: site(),
+        suspended: false,
+        revoked_keys: Vec::new(),
+        notice: String::new(),
+        updated_at_ms: 0,
+        products: Vec::new(),
+        closed: false,
+    }
+}
+
+/// A frame of the feed of shard 1. A snapshot has all its sites.
+pub(crate) fn site_frame(term: u64, is_snapshot: bool, sites: &[SiteState]) -> SiteFrame {
+    SiteFrame {
+        shard: 1,
+        term,
+        snapshot_start: is_snapshot,
+        snapshot_end: is_snapshot,
+        sites: sites.iter().map(|site| encode(site).into()).collect(),
+        ..SiteFrame::default()
     }
 }
 
@@ -549,22 +625,15 @@ impl ScriptedNode {
 
     /// Every command and query that arrived, except the queries for device keys.
     pub(crate) fn received(&self) -> Vec<Received> {
-        let received = self.state.received.lock().unwrap();
-        let is_login =
-            |received: &&Received| matches!(received.query(), Some(Query::Device { .. }));
+        let mut received = self.state.received.lock().unwrap().clone();
+        received.retain(|message| !message.is_login());
         received
-            .iter()
-            .filter(|it| !is_login(it))
-            .cloned()
-            .collect()
     }
 
     /// How many device keys were read: one for each login.
     pub(crate) fn device_keys_read(&self) -> usize {
         let received = self.state.received.lock().unwrap();
-        let is_login =
-            |received: &&Received| matches!(received.query(), Some(Query::Device { .. }));
-        received.iter().filter(is_login).count()
+        received.iter().filter(|message| message.is_login()).count()
     }
 
     /// Every command that arrived.
@@ -667,7 +736,7 @@ impl shard_server::Shard for State {
 
 impl State {
     fn reply_to(&self, command: &ShardCommand) -> Reply {
-        // As a node of an earlier release.
+        // Any reply answers a probe.
         if command.shard == PROBE_SHARD.get() {
             return refuse(Kind::WrongShard);
         }
@@ -676,6 +745,10 @@ impl State {
             self.audited.lock().unwrap().push(action.clone());
             return Reply::Outcome(Outcome::Done);
         }
+        // Like the audit log, the budgets of the help desk are not scripted, and count as no command.
+        if let Some(CommandBody::CountDeskWork(_)) = received.command() {
+            return Reply::Outcome(Outcome::Desk(DeskOutcome::Allowed));
+        }
         let script = self.script.lock().unwrap().clone();
         let reply = script(&received);
         self.received.lock().unwrap().push(received);
@@ -683,13 +756,28 @@ impl State {
     }
 }
 
+/// Methods that fail at once, in the form into which `async_trait` expands a method.
+macro_rules! not_scripted {
+    ($($method:ident($request:ty) -> $response:ty;)*) => {$(
+        fn $method<'s: 'f, 'f>(&'s self, _: Request<$request>) -> BoxFuture<'f, Result<Response<$response>, Status>> {
+            Box::pin(async { Err(not_scripted()) })
+        }
+    )*};
+}
+
 #[tonic::async_trait]
 impl cluster_server::Cluster for State {
-    async fn allow_founding(
-        &self,
-        _: Request<quorate_proto::internal::AllowFoundingRequest>,
-    ) -> Result<Response<quorate_proto::internal::AllowFoundingResponse>, Status> {
-        Err(Status::unimplemented("the cluster of these tests exists"))
+    not_scripted! {
+        allow_founding(AllowFoundingRequest) -> AllowFoundingResponse;
+        propose_for_node(ProposeForNodeRequest) -> ProposeSystemResponse;
+        inventory(InventoryRequest) -> InventoryResponse;
+        await_merge(AwaitMergeRequest) -> AwaitMergeResponse;
+        compare_sales(CompareSalesRequest) -> CompareSalesResponse;
+        kept_sales(KeptSalesRequest) -> KeptSalesResponse;
+        repair_system(RepairSystemRequest) -> RepairSystemResponse;
+        report_activity(Streaming<GatewayReport>) -> ReportActivityResponse;
+        activity(ActivityRequest) -> ActivityResponse;
+        deliver_stock(DeliverStockRequest) -> DeliverStockResponse;
     }
 
     type WatchStream = Outgoing<ClusterEvent>;
@@ -732,62 +820,6 @@ impl cluster_server::Cluster for State {
         Ok(Response::new(ProposeSystemResponse {
             outcome: encode(&outcome).into(),
         }))
-    }
-
-    async fn propose_for_node(
-        &self,
-        _: Request<ProposeForNodeRequest>,
-    ) -> Result<Response<ProposeSystemResponse>, Status> {
-        Err(not_scripted())
-    }
-
-    async fn inventory(
-        &self,
-        _: Request<InventoryRequest>,
-    ) -> Result<Response<InventoryResponse>, Status> {
-        Err(not_scripted())
-    }
-
-    async fn await_merge(
-        &self,
-        _: Request<AwaitMergeRequest>,
-    ) -> Result<Response<AwaitMergeResponse>, Status> {
-        Err(Status::unimplemented("only nodes call this"))
-    }
-
-    async fn compare_sales(
-        &self,
-        _: Request<CompareSalesRequest>,
-    ) -> Result<Response<CompareSalesResponse>, Status> {
-        Err(not_scripted())
-    }
-
-    async fn kept_sales(
-        &self,
-        _: Request<KeptSalesRequest>,
-    ) -> Result<Response<KeptSalesResponse>, Status> {
-        Err(not_scripted())
-    }
-
-    async fn repair_system(
-        &self,
-        _: Request<RepairSystemRequest>,
-    ) -> Result<Response<RepairSystemResponse>, Status> {
-        Err(not_scripted())
-    }
-
-    async fn report_activity(
-        &self,
-        _: Request<Streaming<GatewayReport>>,
-    ) -> Result<Response<ReportActivityResponse>, Status> {
-        Err(not_scripted())
-    }
-
-    async fn activity(
-        &self,
-        _: Request<ActivityRequest>,
-    ) -> Result<Response<ActivityResponse>, Status> {
-        Err(not_scripted())
     }
 
     async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
@@ -836,19 +868,11 @@ impl cluster_server::Cluster for State {
         Ok(Response::new(Box::pin(stream::iter(parts))))
     }
 
-    /// As a node of an earlier release.
     async fn keep_checkpoints(
         &self,
         _: Request<KeepCheckpointsRequest>,
     ) -> Result<Response<KeepCheckpointsResponse>, Status> {
-        Err(Status::unimplemented("not scripted"))
-    }
-
-    async fn deliver_stock(
-        &self,
-        _: Request<DeliverStockRequest>,
-    ) -> Result<Response<DeliverStockResponse>, Status> {
-        Err(not_scripted())
+        Ok(Response::new(KeepCheckpointsResponse::default()))
     }
 
     type WatchSitesStream = Outgoing<SiteFrame>;

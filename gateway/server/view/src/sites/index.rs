@@ -16,7 +16,7 @@ use super::{
 };
 
 /// An immutable index of all sites by code, place and address.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct SiteIndex {
     /// By code. The other indexes refer to sites by their position in this list.
     pub sites: Vec<Arc<Site>>,
@@ -33,17 +33,6 @@ pub struct SiteIndex {
 }
 
 impl SiteIndex {
-    pub(super) fn empty() -> SiteIndex {
-        SiteIndex {
-            sites: Vec::new(),
-            places: Arc::new(SpatialIndex::new(std::iter::empty())),
-            addresses: Arc::default(),
-            gazetteer: Arc::default(),
-            areas: Arc::default(),
-            signs: Arc::default(),
-        }
-    }
-
     /// This index with these edits. Reuses the parts that stay the same. Takes seconds for half a million sites.
     pub(super) fn next(&self, edits: &Changes) -> SiteIndex {
         let kept = self.sites.iter();

@@ -24,6 +24,7 @@ use crate::limits;
 pub(crate) type Changes = BTreeMap<SiteCode, Option<Arc<Site>>>;
 
 /// The index of the open sites, and what has changed. No lock is held for more than [`limits::DELTA_BATCH_MAX`] sites.
+#[derive(Default)]
 pub struct Listing {
     index: RwLock<Arc<SiteIndex>>,
     /// Those that no build of an index has taken yet.
@@ -44,18 +45,6 @@ struct Unpublished {
 }
 
 impl Listing {
-    pub(super) fn new() -> Listing {
-        Listing {
-            index: RwLock::new(Arc::new(SiteIndex::empty())),
-            edits: Mutex::default(),
-            edits_made: AtomicU64::new(0),
-            edits_listed: AtomicU64::new(0),
-            was_edited: Notify::new(),
-            unpublished: Mutex::default(),
-            has_changed: Notify::new(),
-        }
-    }
-
     pub(super) fn index(&self) -> Arc<SiteIndex> {
         self.index.read().clone()
     }

@@ -13,7 +13,7 @@ pub(super) const EARTH_RADIUS_M: f64 = 6_371_008.8;
 type Place = GeomWithData<[f64; 3], u32>;
 
 /// An R-tree of sites, for searches by distance.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub struct SpatialIndex(RTree<Place>);
 
 /// A site that was found.

@@ -21,7 +21,7 @@ use crate::{
     error::CoreError,
     ledger::{
         errors::{Undecided, is_set_aside},
-        facts::ShardFacts,
+        facts::ShardMeta,
         legacy,
         rows::{self, KnownProgram},
         rules::{
@@ -125,7 +125,7 @@ impl Account {
     pub(crate) fn open(
         &mut self,
         state: &dyn StateReader,
-        facts: &ShardFacts,
+        facts: &ShardMeta,
         known: &KnownProgram,
         requests: &[RequestId],
     ) -> Result<(), Undecided> {

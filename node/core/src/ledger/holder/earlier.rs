@@ -9,7 +9,7 @@ use std::rc::Rc;
 
 use minicbor::{Decode, Encode};
 use quorate_proto::{
-    encoding::added_list,
+    encoding::added,
     ids::{ProgramId, ShardId},
     program::Program,
     register::{Entitlement, Hold, RegisterRow},
@@ -22,7 +22,7 @@ use crate::{
     error::CoreError,
     keys,
     ledger::{
-        facts::ShardFacts,
+        facts::ShardMeta,
         rows::{self, KnownProgram},
         rules::calendar::Calendar,
         step::Step,
@@ -38,13 +38,13 @@ pub struct EarlierRows {
     /// `None`: the default.
     #[n(0)]
     entitlements: Vec<(i64, Option<Entitlement>)>,
-    #[cbor(n(1), with = "added_list", has_nil)]
+    #[cbor(n(1), with = "added", has_nil)]
     card_serials: Vec<(i64, u32)>,
     /// Whether the holder was on hold.
-    #[cbor(n(2), with = "added_list", has_nil)]
+    #[cbor(n(2), with = "added", has_nil)]
     holds: Vec<(i64, bool)>,
     /// One for each of the last `entitlements`: the numbered import that replaced it, if any. From cluster version 8 on.
-    #[cbor(n(3), with = "added_list", has_nil)]
+    #[cbor(n(3), with = "added", has_nil)]
     sources: Vec<Option<Source>>,
 }
 
@@ -59,7 +59,7 @@ pub(crate) enum Noted {
 }
 
 impl Noted {
-    pub(crate) fn of(facts: &ShardFacts, import: Option<i64>) -> Self {
+    pub(crate) fn of(facts: &ShardMeta, import: Option<i64>) -> Self {
         if facts.strikes_undone_imports() {
             Self::Source(import)
         } else if facts.keeps_row_history() {
@@ -87,7 +87,7 @@ impl Then {
     ) -> Result<Self, CoreError> {
         let replaced_at = |ms| keys::earlier_program(step.shard, &known.program.id(), ms);
         let later = (replaced_at(at_ms.saturating_add(1)), replaced_at(i64::MAX));
-        let program = rows::read(&*step.overlay, &later, 1, |_, value| codec::decode(value))?.pop();
+        let program = rows::read(&*step.overlay, &later, 1, rows::value)?.pop();
         let earlier = program.map(|program| KnownProgram {
             program: Rc::new(program),
             calendar: Calendar::new(known.program.zone().clone()),

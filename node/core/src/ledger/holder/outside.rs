@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use minicbor::{Decode, Encode};
 use quorate_proto::{
-    encoding::added_list,
+    encoding::added,
     ids::RequestId,
     sale::{Balance, Sale, Window},
 };
@@ -72,7 +72,7 @@ pub(crate) struct IndexedSale {
     #[n(3)]
     pub(crate) is_over: bool,
     /// The [`fingerprint`] of its settlement and of each attempt to undo it.
-    #[cbor(n(4), with = "added_list", has_nil)]
+    #[cbor(n(4), with = "added", has_nil)]
     changes: Vec<u32>,
     /// Unix milliseconds.
     #[n(5)]

@@ -26,8 +26,8 @@ use crate::{
     error::CoreError,
     keys::{self, StateKind},
     ledger::{
-        errors::{Undecided, check_owner, is_set_aside, unknown_program},
-        facts::ShardFacts,
+        errors::{Undecided, check_owner, is_set_aside},
+        facts::ShardMeta,
         legacy::{self, versions},
         reports::{continue_after, next_page},
         rows::{self, KnownProgram, Row},
@@ -42,7 +42,7 @@ use crate::{
 pub(crate) fn check_person(
     state: &dyn StateReader,
     shard: ShardId,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     citizen: &CitizenKey,
     program: &ProgramId,
 ) -> Result<(), Undecided> {
@@ -63,7 +63,7 @@ pub(crate) fn check_person(
 /// A page of what a person has under the previous pepper.
 pub(crate) fn frozen(
     state: &dyn StateReader,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     citizen: &CitizenKey,
     program: &ProgramId,
     after: &[u8],
@@ -99,7 +99,7 @@ fn ranges_of(key: &[u8]) -> [(Vec<u8>, Vec<u8>); 4] {
 /// The row of a slip under the previous pepper, if there is one.
 pub(crate) fn frozen_slip(
     state: &dyn StateReader,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     record: &RecordName,
     id: RequestId,
 ) -> Result<Page<StoredRow>, Undecided> {
@@ -138,8 +138,7 @@ pub(crate) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outc
     if frozen_epoch(&step.facts).is_none() {
         return Ok(Outcome::Copy(CopyOutcome::default()));
     }
-    let known = step.program(program)?;
-    let known = known.ok_or_else(|| unknown_program(program))?;
+    let known = step.required_program(program)?;
     let key = keys::citizen(citizen, program);
     let mut record = match rows::load_any_record(&*step.overlay, &key)? {
         Some(record) if record.copying_after.as_deref() == Some(after) => record,
@@ -200,7 +199,7 @@ pub(crate) fn copy(step: &mut Step<'_, '_>, command: &CopyRecord) -> Result<Outc
 }
 
 /// Whether the record at this key still lacks pages of the frozen one.
-pub(crate) fn is_half_copied(facts: &ShardFacts, key: &[u8], record: &CitizenRecord) -> bool {
+pub(crate) fn is_half_copied(facts: &ShardMeta, key: &[u8], record: &CitizenRecord) -> bool {
     record.copying_after.is_some()
         && frozen_epoch(facts).is_some()
         && keys::epoch_of_citizen_key(key) == Some(current_epoch(facts))
@@ -294,7 +293,7 @@ impl Part {
         row: &StoredRow,
         citizen: &CitizenKey,
         known: &KnownProgram,
-        facts: &ShardFacts,
+        facts: &ShardMeta,
     ) -> Option<Self> {
         let is_rule = |id| facts.allows_dropped_rules() || known.program.rule(id).is_some();
         let is_denial = |it: &Denial| is_time(it.decided_at_ms) && it.rule.is_none_or(is_rule);
@@ -339,21 +338,21 @@ fn unusable_page() -> CommandError {
     CommandError::new(CommandErrorKind::NotCopied, why)
 }
 
-pub(crate) fn current_epoch(facts: &ShardFacts) -> PepperEpoch {
+pub(crate) fn current_epoch(facts: &ShardMeta) -> PepperEpoch {
     facts
         .peppers
         .map_or(PepperEpoch::FIRST, |peppers| peppers.epoch)
 }
 
 /// That of the previous pepper, until it is retired.
-pub(crate) fn frozen_epoch(facts: &ShardFacts) -> Option<PepperEpoch> {
+pub(crate) fn frozen_epoch(facts: &ShardMeta) -> Option<PepperEpoch> {
     let peppers = facts.peppers.filter(|peppers| peppers.previous.is_some());
     peppers.map(Peppers::oldest_epoch)
 }
 
 /// Refuses a key of another shard, or of another epoch than this.
 fn check_key(
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     citizen: &CitizenKey,
     epoch: Option<PepperEpoch>,
 ) -> Result<(), CommandError> {

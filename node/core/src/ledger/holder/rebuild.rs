@@ -14,7 +14,7 @@ use crate::{
     error::CoreError,
     keys,
     ledger::{
-        facts::ShardFacts,
+        facts::ShardMeta,
         legacy,
         rows::{self, KnownProgram},
         rules::usage::Usage,
@@ -39,7 +39,7 @@ pub(super) fn convert(
 /// Restores the invariants of any record. No sum falls, because it may contain erased sales: a rebuild never gives a second ration.
 pub(crate) fn rebuild(
     state: &dyn StateReader,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     account: &mut Account,
     known: &KnownProgram,
 ) -> Result<(), CoreError> {
@@ -50,7 +50,7 @@ pub(crate) fn rebuild(
 /// Takes all entries that have rows of their own back into the record. None may have been taken before.
 pub(super) fn take_all(
     state: &dyn StateReader,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     account: &mut Account,
 ) -> Result<(), CoreError> {
     let range = keys::unsold_requests(&account.key);

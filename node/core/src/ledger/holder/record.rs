@@ -2,10 +2,10 @@
 
 use minicbor::{Decode, Encode, bytes::ByteVec};
 use quorate_proto::{
-    encoding::{DecodeError, added_list, sized_list},
+    encoding::{DecodeError, added, sized_list},
     grant::Grant,
     ids::{DeviceId, GroundId, ProductId, RequestId, RuleId, SiteCode},
-    register::{RegisterRow, statement::SchemeTag},
+    register::{RegisterRow, update::SchemeTag},
     sale::{DenialReason, Goods, Sale, Terms, VerdictDetails},
     stock::StockChange,
 };
@@ -42,7 +42,7 @@ pub struct CitizenRecord {
     #[n(5)]
     pub row: Option<Box<RegisterRow>>,
     /// Before cluster version 6: what erased sales still count towards windows of more than a month. They name no rule.
-    #[cbor(n(6), with = "added_list", has_nil)]
+    #[cbor(n(6), with = "added", has_nil)]
     pub totals: Vec<DayUnits>,
     /// Set if `row` was copied from the previous pepper: its card serial at that time. Nothing else links the two records, so
     /// only these marks show how many rows have yet to be copied.
@@ -70,13 +70,13 @@ pub struct CitizenRecord {
     #[n(14)]
     pub copied_hold: Option<bool>,
     /// What operators have given beyond the ration, oldest first. From cluster version 6 on.
-    #[cbor(n(15), with = "added_list", has_nil)]
+    #[cbor(n(15), with = "added", has_nil)]
     pub grants: Vec<Grant>,
     /// The scheme of the holder's ID, while they are in the register. From cluster version 7 on.
     #[n(16)]
     pub scheme: Option<SchemeTag>,
     /// The numbered imports that wrote `row` before `import` did, newest first. From cluster version 7 on.
-    #[cbor(n(17), with = "added_list", has_nil)]
+    #[cbor(n(17), with = "added", has_nil)]
     pub earlier_imports: Vec<ImportMark>,
     /// Whether a file has listed the holder. `None`: nothing has stated `row` since cluster version 9.
     #[n(18)]

@@ -9,7 +9,7 @@ use quorate_proto::{limits::DAY_MS, sale::SaleKind};
 use super::{account::Account, outside::UnsoldRequest, rebuild, record::CitizenRecord};
 use crate::{
     error::CoreError,
-    ledger::{facts::ShardFacts, rows::KnownProgram},
+    ledger::{facts::ShardMeta, rows::KnownProgram},
     limits,
     state::StateReader,
 };
@@ -17,7 +17,7 @@ use crate::{
 /// Moves the entries of a record that are still ahead to the time at which the clock was set back.
 pub(super) fn redate(
     state: &dyn StateReader,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     account: &mut Account,
     known: &KnownProgram,
 ) -> Result<(), CoreError> {
@@ -80,7 +80,7 @@ pub(super) fn redate(
 }
 
 /// The same for the early voids in a row of their own, of which the record knows no stamp. Returns whether one has moved.
-pub(crate) fn redate_voids(facts: &ShardFacts, request: &mut UnsoldRequest, now_ms: i64) -> bool {
+pub(crate) fn redate_voids(facts: &ShardMeta, request: &mut UnsoldRequest, now_ms: i64) -> bool {
     // A right stamp can be at the start of tomorrow.
     let ahead_ms = now_ms + limits::STAMP_AHEAD_MS_MAX + DAY_MS;
     let mut corrections = facts.clock_corrections.iter();

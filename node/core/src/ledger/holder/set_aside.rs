@@ -12,12 +12,11 @@ use quorate_proto::{
 
 use super::rebuild;
 use crate::{
-    codec,
     error::CoreError,
     keys,
     ledger::{
-        errors::{Undecided, check_owner, unknown_program},
-        facts::ShardFacts,
+        errors::{Undecided, check_owner},
+        facts::ShardMeta,
         reports, rows,
         step::Step,
     },
@@ -49,8 +48,7 @@ pub(crate) fn set_aside(
 /// Rebuilds a record that is set aside, under any pepper.
 pub(crate) fn rebuild(step: &mut Step<'_, '_>, name: &RecordName) -> Result<Outcome, Undecided> {
     check_owner(&step.facts, name.citizen.position())?;
-    let known = step.program(&name.program)?;
-    let known = known.ok_or_else(|| unknown_program(&name.program))?;
+    let known = step.required_program(&name.program)?;
     let key = keys::citizen(&name.citizen, &name.program);
     let mut record = rows::load_record(&*step.overlay, &key)?;
     if record.set_aside_ms.take().is_some() {
@@ -65,18 +63,18 @@ pub(crate) fn rebuild(step: &mut Step<'_, '_>, name: &RecordName) -> Result<Outc
 /// A page of the records of a shard that are set aside.
 pub(crate) fn list(
     state: &dyn StateReader,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     page: &PageRequest,
 ) -> Result<Page<SetAsideRecord>, CoreError> {
     let range = facts.range.map(keys::set_aside_in).unwrap_or_default();
-    reports::read_page(state, range, page, |_, value| codec::decode(value))
+    reports::read_page(state, range, page, rows::value)
 }
 
 /// How many records of a shard are set aside, up to [`limits::PAGE_ROWS_MAX`].
 ///
 /// # Errors
 /// The state cannot be read.
-pub fn records_set_aside(state: &dyn StateReader, facts: &ShardFacts) -> Result<usize, CoreError> {
+pub fn records_set_aside(state: &dyn StateReader, facts: &ShardMeta) -> Result<usize, CoreError> {
     let (first, end) = facts.range.map(keys::set_aside_in).unwrap_or_default();
     let (notes, _) = rows::page(state, &first, &end, limits::PAGE_ROWS_MAX as usize)?;
     Ok(notes.len())

@@ -59,12 +59,7 @@ pub(crate) fn book(
 
     let program = step.program(&row.sale.program)?;
     let days = ProductDays::of(product, program.as_deref(), None);
-    let mut book = Book {
-        overlay: step.overlay,
-        site,
-        product,
-        stock,
-    };
+    let mut book = Book::new(step.overlay, site, product, stock);
     if step.facts.keeps_books() && days.at(row.sold_at_ms)? < book.open(&days, step.now_ms)? {
         books::mark_late(&mut moved);
     }

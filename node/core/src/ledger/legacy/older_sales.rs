@@ -10,7 +10,6 @@ use quorate_proto::{ids::RequestId, sale::Sale};
 
 use super::{counting::fold, sale_sums};
 use crate::{
-    codec,
     error::CoreError,
     keys,
     ledger::{
@@ -134,7 +133,7 @@ fn delete_old(
     let last = rows.last().filter(|_| more);
     older.checked = last.and_then(|(row, _)| keys::request_of_own_row(row));
     for (row, value) in rows {
-        let sale: Sale = codec::decode(&value).map_err(|fault| rows::damaged(&row, fault))?;
+        let sale: Sale = rows::decode(&row, &value)?;
         if account.is_deletable(&sale) {
             overlay.delete(row);
             if !sale_sums::subtract(&mut older.days, &sale, known)? {

@@ -1,7 +1,6 @@
 //! How cluster versions 1 to 5 erase slips that await confirmation.
 
 use crate::{
-    codec,
     error::CoreError,
     keys,
     ledger::{
@@ -33,8 +32,7 @@ pub(crate) fn delete_old(step: &mut Step<'_, '_>, key: &[u8]) -> Result<(), Core
         limits::OLDER_SALES_CHECKED_MAX,
     )?;
     for (row, value) in rows {
-        let slip: UnconfirmedSlip =
-            codec::decode(&value).map_err(|fault| rows::damaged(&row, fault))?;
+        let slip: UnconfirmedSlip = rows::decode(&row, &value)?;
         if slip.is_deletable(step.now_ms) {
             step.overlay.delete(row);
         }

@@ -1,274 +1,194 @@
 //! The switches between today's behaviour and that of earlier cluster versions. No other file of this crate decides by a version.
 //!
 //! Invariants: every switch is true at the newest version, so the code behind a false one runs only until an upgrade is
-//! finished, or in a replay; the version of a released switch never changes.
+//! finished, in a shard that has had no entry since, or in a replay; the version of a released switch never changes.
 //!
 //! To change a decision, add a switch that is named after the new behaviour. If the steps or their order differ, move the whole
 //! old function to a file beside this one, and call it from the top of the new function.
 
 use quorate_proto::{cluster::ClusterView, ids::ClusterVersion};
 
-use crate::ledger::{facts::ShardFacts, holder::account::Account};
+use crate::ledger::{facts::ShardMeta, holder::account::Account};
 
-/// Holders' records.
-impl ShardFacts {
+/// Defines each `name since VERSION;` as a method of [`ShardMeta`] that is true from that cluster version on.
+macro_rules! shard_switches {
+    ($($(#[$doc:meta])* $name:ident since $version:ident;)*) => {
+        impl ShardMeta {
+            $($(#[$doc])* pub(crate) fn $name(&self) -> bool {
+                self.version >= ClusterVersion::$version
+            })*
+        }
+    };
+}
+
+// Holders' records.
+shard_switches! {
     /// Whether a record is converted when it is opened, so that each sale counts on a fixed day. Versions before 6 count sales
     /// as [`counting`](super::counting) describes.
-    pub(crate) fn counts_by_fixed_days(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
+    counts_by_fixed_days since SIXTH;
 
     /// Whether a record that contradicts itself is set aside. Versions before 6 fail the batch or the query that reads it.
-    pub(crate) fn sets_bad_records_aside(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
+    sets_bad_records_aside since SIXTH;
 
     /// Whether setting the clock back also corrects the dates in the records. Versions before 7 leave the wrong dates, which
     /// take the holder's later rations.
-    pub(crate) fn redates_records(&self) -> bool {
-        self.version >= ClusterVersion::SEVENTH
-    }
+    redates_records since SEVENTH;
 
     /// Whether that includes early voids in rows of their own. Versions before 8 keep those for longer than the retention time.
-    pub(crate) fn redates_void_rows(&self) -> bool {
-        self.version >= ClusterVersion::EIGHTH
-    }
+    redates_void_rows since EIGHTH;
 
     /// Whether sales of one instant keep their order when a record is rebuilt or dated back. Versions before 8 sort those that
     /// have rows of their own by request id.
-    pub(crate) fn rebuilds_in_order(&self) -> bool {
-        self.version >= ClusterVersion::EIGHTH
-    }
+    rebuilds_in_order since EIGHTH;
 
     /// Whether a program may lack rules that it had before, and that stored sales still name. Versions before 2 ignore such a
     /// program, and refuse a copied row that names an unknown rule, at which their builds would stop.
-    pub(crate) fn allows_dropped_rules(&self) -> bool {
-        self.version >= ClusterVersion::SECOND
-    }
+    allows_dropped_rules since SECOND;
 
     /// Whether the replaced versions of a program are kept, to judge slips by them. Versions before 6 keep only the newest one.
-    pub(crate) fn keeps_earlier_programs(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
+    keeps_earlier_programs since SIXTH;
 }
 
-/// Sales and slips.
-impl ShardFacts {
+// Sales and slips.
+shard_switches! {
     /// Whether a void that arrives before its sale is remembered. Versions before 3 refuse it and store nothing.
-    pub(crate) fn remembers_early_voids(&self) -> bool {
-        self.version >= ClusterVersion::THIRD
-    }
+    remembers_early_voids since THIRD;
 
     /// Whether a settlement is reported once, after its excess was measured. Versions before 7 report it first, and then each
     /// change of its excess.
-    pub(crate) fn reports_settlements_once(&self) -> bool {
-        self.version >= ClusterVersion::SEVENTH
-    }
+    reports_settlements_once since SEVENTH;
 
     /// Whether a settlement lowers the excess of its sale. Versions before 6 leave the excess as it is.
-    pub(crate) fn deducts_settlements_from_excess(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
+    deducts_settlements_from_excess since SIXTH;
 
     /// Whether the flags of a slip have a tag, and a slip that returns after a repair replaces the lines with other tags.
     /// Versions before 7 have no tags.
-    pub(crate) fn tags_flags(&self) -> bool {
-        self.version >= ClusterVersion::SEVENTH
-    }
+    tags_flags since SEVENTH;
 
     /// Whether a slip can also await confirmation because it may be a duplicate, and is one if its expired sale is still
     /// stored. Versions before 4 keep only slips that are too large, and ignore an expired sale when one is confirmed.
-    pub(crate) fn reviews_late_slips(&self) -> bool {
-        self.version >= ClusterVersion::FOURTH
-    }
+    reviews_late_slips since FOURTH;
 
     /// Whether confirming a slip under an earlier pepper needs the holder's ID while the slip counts towards a ration. Versions
     /// before 6 need it only for the retention time.
-    pub(crate) fn needs_holder_while_slip_counts(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
+    needs_holder_while_slip_counts since SIXTH;
 
     /// Whether a slip that is too large is flagged when it is confirmed without its holder's record. Versions before 6 report
     /// it without flags.
-    pub(crate) fn flags_slips_without_holder(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
+    flags_slips_without_holder since SIXTH;
 
     /// Whether a grant is refused if it would lapse before the holder's next day. Versions before 7 give it.
-    pub(crate) fn refuses_lapsing_grants(&self) -> bool {
-        self.version >= ClusterVersion::SEVENTH
-    }
+    refuses_lapsing_grants since SEVENTH;
 }
 
-/// The register.
-impl ShardFacts {
+// The register.
+shard_switches! {
     /// Whether a record keeps its holder's earlier rows, and whether the row was cut short. Versions before 6 keep only the
     /// present row.
-    pub(crate) fn keeps_row_history(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
+    keeps_row_history since SIXTH;
 
     /// Whether a lapsed row is erased also without a date or between two peppers, and keeps its date if it was cut short.
     /// Versions before 6 erase as [`register`](super::register) describes.
-    pub(crate) fn erases_rows_by_history(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
+    erases_rows_by_history since SIXTH;
 
     /// Whether every erased row keeps its date. Versions before 9 keep it only if the row was cut short.
-    pub(crate) fn remembers_lapsed_holders(&self) -> bool {
-        self.version >= ClusterVersion::NINTH
-    }
+    remembers_lapsed_holders since NINTH;
 
     /// Whether a complete file ends only holders whom a file has listed. Versions before 9 end all that it lacks.
-    pub(crate) fn spares_unlisted_holders(&self) -> bool {
-        self.version >= ClusterVersion::NINTH
-    }
+    spares_unlisted_holders since NINTH;
 
     /// Whether a row has the marks of several imports, so that each can be undone. Versions before 7 keep one mark.
-    pub(crate) fn remembers_several_imports(&self) -> bool {
-        self.version >= ClusterVersion::SEVENTH
-    }
+    remembers_several_imports since SEVENTH;
 
     /// Whether an undo takes an import's values out of a row's history wherever they stand. Versions before 8 take out only those
     /// that the row still has, so the others go on judging slips.
-    pub(crate) fn strikes_undone_imports(&self) -> bool {
-        self.version >= ClusterVersion::EIGHTH
-    }
+    strikes_undone_imports since EIGHTH;
 
     /// Whether the mark of an undone import is kept while rows of that import can arrive. Versions before 7 erase it with its
     /// row.
-    pub(crate) fn keeps_marks_of_undone_imports(&self) -> bool {
-        self.version >= ClusterVersion::SEVENTH
-    }
+    keeps_marks_of_undone_imports since SEVENTH;
 }
 
-/// Sites and their books.
-impl ShardFacts {
+// Sites and their books.
+shard_switches! {
     /// Whether a full site drops a device that was revoked long ago. Versions before 2 refuse the new device.
-    pub(crate) fn forgets_revoked_devices(&self) -> bool {
-        self.version >= ClusterVersion::SECOND
-    }
+    forgets_revoked_devices since SECOND;
 
     /// Whether a site remembers when it was suspended. Versions before 6 store only whether it is.
-    pub(crate) fn keeps_suspensions(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
+    keeps_suspensions since SIXTH;
 
     /// Whether sites that sell out are counted. Versions before 5 do not count them.
-    pub(crate) fn counts_sold_out_sites(&self) -> bool {
-        self.version >= ClusterVersion::FIFTH
-    }
+    counts_sold_out_sites since FIFTH;
 
     /// Whether a site recognises by its request id a sale that is delivered again after a repair. Versions before 6 guess from
     /// the site's list of recent sales, and send no number of repairs.
-    pub(crate) fn recognises_counted_sales(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
+    recognises_counted_sales since SIXTH;
 
     /// Whether a flagged sale is listed for its program's period. Versions before 6 list it for
     /// [`DELETION_MS`](crate::limits::DELETION_MS).
-    pub(crate) fn lists_flags_for_program_period(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
+    lists_flags_for_program_period since SIXTH;
 
     /// Whether a site is told which of its sales await a settlement. Versions before 7 do not report that.
-    pub(crate) fn lists_unsettled_sales(&self) -> bool {
-        self.version >= ClusterVersion::SEVENTH
-    }
+    lists_unsettled_sales since SEVENTH;
 
     /// Whether the totals of a stock are copied at the first change of each day. Versions before 6 have only running totals.
-    pub(crate) fn keeps_books(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
+    keeps_books since SIXTH;
 
     /// Whether the books have the share of each program, unsettled sales and corrections. Versions before 7 book as
     /// [`deliveries`](super::deliveries) describes.
-    pub(crate) fn keeps_books_by_program(&self) -> bool {
-        self.version >= ClusterVersion::SEVENTH
-    }
+    keeps_books_by_program since SEVENTH;
 
     /// Whether the books follow the site's lists, so a flagged sale that moves goods is listed at any age. Versions before 7
     /// keep both apart, and do not list a sale that is too old.
-    pub(crate) fn books_follow_lists(&self) -> bool {
-        self.version >= ClusterVersion::SEVENTH
-    }
+    books_follow_lists since SEVENTH;
 
     /// Whether an accepted difference of a stock is entered in the books. Versions before 7 only store it.
-    pub(crate) fn books_accepted_differences(&self) -> bool {
-        self.version >= ClusterVersion::SEVENTH
-    }
+    books_accepted_differences since SEVENTH;
 }
 
-/// Reports and the feed.
-impl ShardFacts {
+// Reports and the feed.
+shard_switches! {
     /// Whether the feed can be switched on. Versions before 6 have none.
-    pub(crate) fn has_feed(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
+    has_feed since SIXTH;
 
     /// Whether the feed has an event when the excess of a sale changes. Versions before 7 report that only to the site.
-    pub(crate) fn feeds_changed_flags(&self) -> bool {
-        self.version >= ClusterVersion::SEVENTH
-    }
+    feeds_changed_flags since SEVENTH;
 
     /// Whether the feed has the reference that the holder had at the time of the sale. Versions before 7 send the present one.
-    pub(crate) fn feeds_reference_at_sale(&self) -> bool {
-        self.version >= ClusterVersion::SEVENTH
-    }
-
-    /// Whether a page of the feed has the shard's time. Versions before 7 leave it out.
-    pub(crate) fn dates_feed_pages(&self) -> bool {
-        self.version >= ClusterVersion::SEVENTH
-    }
+    feeds_reference_at_sale since SEVENTH;
 
     /// Whether old daily counts are erased only as far as the trusted time agrees. Versions before 7 go by the date of a new
     /// sale alone.
-    pub(crate) fn erases_counts_by_trusted_time(&self) -> bool {
-        self.version >= ClusterVersion::SEVENTH
-    }
+    erases_counts_by_trusted_time since SEVENTH;
 }
 
-/// Sweeps and restores.
-impl ShardFacts {
+// Sweeps and restores.
+shard_switches! {
     /// Whether rows are erased by sweeps and the trusted time. Versions before 4 erase by the shard's clock, and only when a
     /// command writes to the same holder or site.
-    pub(crate) fn sweeps(&self) -> bool {
-        self.version >= ClusterVersion::FOURTH
-    }
+    sweeps since FOURTH;
 
     /// Whether a sweep deletes a record whose copy to a new pepper is incomplete. Versions before 6 sweep it like any other.
-    pub(crate) fn discards_half_copies(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
+    discards_half_copies since SIXTH;
 
     /// Whether a sweep skips a record that is set aside, is being copied, or is being deleted with its pepper. Versions before
     /// 6 open it like any other.
-    pub(crate) fn skips_changing_records(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
+    skips_changing_records since SIXTH;
 
     /// Whether a sweep skips a holder's row that the same command has erased already. Versions before 6 open the record again.
-    pub(crate) fn skips_erased_rows(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
+    skips_erased_rows since SIXTH;
 
     /// Whether an empty record marks a finished copy for as long as its program needs the previous pepper. Versions before 6
     /// keep it for a fixed time, or without a limit if the program lists limits.
-    pub(crate) fn marks_copies_for_program_period(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
+    marks_copies_for_program_period since SIXTH;
 
     /// Whether a restore replaces the guards of imports with the backup's, even if that has none. Versions before 6 do not
     /// delete the stored ones.
-    pub(crate) fn restores_import_guards(&self) -> bool {
-        self.version >= ClusterVersion::SIXTH
-    }
+    restores_import_guards since SIXTH;
 
     /// Whether a restore accepts the shares of programs, counted lines and the work of the help desk. Versions before 7 refuse
     /// those rows.
-    pub(crate) fn restores_shares_and_desk_work(&self) -> bool {
-        self.version >= ClusterVersion::SEVENTH
-    }
+    restores_shares_and_desk_work since SEVENTH;
 }
 
 /// Switches of an open account. They go by the form of its record, which [`Account::open`] converts from version 6 on.

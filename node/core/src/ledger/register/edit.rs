@@ -1,7 +1,7 @@
 //! What one command does to the row in a record. Plans and writes both use it, so they cannot differ.
 
 use jiff::{Timestamp, tz::TimeZone};
-use quorate_proto::register::{Entitlement, Hold, RegisterRow, RowChange, statement::Statement};
+use quorate_proto::register::{Entitlement, Hold, RegisterRow, RowChange, update::RowUpdate};
 
 use crate::ledger::holder::{
     earlier::{self, Noted},
@@ -11,9 +11,9 @@ use crate::ledger::holder::{
 #[derive(Clone, Copy)]
 pub(super) enum Edit {
     /// With the date of the file, Unix milliseconds.
-    File(Statement, i64),
+    File(RowUpdate, i64),
     /// With the time at which it was decided. `None`: it is later than any row so far, whatever that was dated.
-    Correction(Statement, Option<i64>),
+    Correction(RowUpdate, Option<i64>),
     /// Of the cards below this serial.
     Block(u32),
     Hold(Hold),
@@ -26,7 +26,7 @@ pub(super) fn row_of(record: &CitizenRecord) -> RegisterRow {
 
 /// The values after a statement of this date, Unix milliseconds.
 pub(super) fn stated(
-    statement: &Statement,
+    statement: &RowUpdate,
     stored: &Entitlement,
     dated_ms: i64,
     zone: &TimeZone,

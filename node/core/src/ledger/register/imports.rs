@@ -18,12 +18,11 @@ use quorate_proto::{
 };
 
 use crate::{
-    codec,
     error::CoreError,
     keys,
     ledger::{
         errors::{Undecided, check_owner},
-        facts::ShardFacts,
+        facts::ShardMeta,
         reports::audit,
         rows,
         step::Step,
@@ -59,7 +58,7 @@ pub(crate) fn advance(
                 keys::import(program, u32::MAX),
                 keys::import(program, number),
             );
-            let later = rows::read(state, &later, usize::MAX, |_, it| codec::decode(it))?;
+            let later = rows::read(state, &later, usize::MAX, rows::value)?;
             import
                 .check_undo(&later, step.facts.version, now_ms)
                 .map_err(refused)?;
@@ -107,7 +106,7 @@ pub(crate) fn set_guards(
 
 pub(crate) fn list(
     state: &dyn StateReader,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     query: &ListImports,
     now_ms: i64,
 ) -> Result<Imports, Undecided> {
@@ -352,7 +351,7 @@ fn newest(
     count: usize,
 ) -> Result<Vec<Import>, CoreError> {
     let range = keys::imports_through(program, through);
-    rows::read(state, &range, count, |_, value| codec::decode(value))
+    rows::read(state, &range, count, rows::value)
 }
 
 fn refused(why: String) -> CommandError {

@@ -6,7 +6,7 @@ use super::{
     edit::{Edit, row_of},
     mark,
 };
-use crate::ledger::{facts::ShardFacts, holder::record::CitizenRecord};
+use crate::ledger::{facts::ShardMeta, holder::record::CitizenRecord};
 
 /// Whether a file has listed the holder.
 pub(super) fn is_listed(record: &CitizenRecord, zone: &TimeZone) -> bool {
@@ -20,7 +20,7 @@ pub(super) fn is_listed(record: &CitizenRecord, zone: &TimeZone) -> bool {
 }
 
 /// Notes who states the row. Call it before the edit, which replaces the row's date.
-pub(super) fn note(record: &mut CitizenRecord, edit: &Edit, facts: &ShardFacts, zone: &TimeZone) {
+pub(super) fn note(record: &mut CitizenRecord, edit: &Edit, facts: &ShardMeta, zone: &TimeZone) {
     if !facts.spares_unlisted_holders() {
         return;
     }

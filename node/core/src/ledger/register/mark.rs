@@ -10,7 +10,7 @@ use quorate_proto::{
 
 use super::edit::row_of;
 use crate::ledger::{
-    facts::ShardFacts,
+    facts::ShardMeta,
     holder::{earlier, pepper, record::CitizenRecord},
 };
 
@@ -193,7 +193,7 @@ pub(super) fn set(
 
 /// Gives the row what it had before this import, unless a later one has written it. Blocks and holds stay. So does the mark, for
 /// late attempts.
-pub(super) fn undo(record: &mut CitizenRecord, stamp: Stamp, facts: &ShardFacts) {
+pub(super) fn undo(record: &mut CitizenRecord, stamp: Stamp, facts: &ShardMeta) {
     let Some(own) = own_mut(record, stamp) else {
         return;
     };
@@ -219,7 +219,7 @@ fn take_uncovered(record: &mut CitizenRecord) -> Option<Prior> {
     Some(mark.prior(now))
 }
 
-fn restore(record: &mut CitizenRecord, prior: Prior, facts: &ShardFacts) {
+fn restore(record: &mut CitizenRecord, prior: Prior, facts: &ShardMeta) {
     let written = row_of(record);
     let row = RegisterRow {
         entitlement: prior.values,

@@ -9,7 +9,7 @@ use quorate_proto::{
     register::{
         RowChange,
         import::{ImportRows, Row, RowEffects, Stamp},
-        statement::RowEffect,
+        update::RowEffect,
     },
 };
 
@@ -23,7 +23,7 @@ use crate::{
     error::CoreError,
     keys,
     ledger::{
-        errors::{Undecided, unknown_program},
+        errors::Undecided,
         holder::{earlier::Noted, pepper, record::CitizenRecord},
         rows,
         step::Step,
@@ -34,8 +34,7 @@ use crate::{
 /// Writes the rows of those holders whose records this shard can change now.
 pub(crate) fn write(step: &mut Step<'_, '_>, command: &ImportRows) -> Result<Outcome, Undecided> {
     let program = &command.program;
-    let known = step.program(program)?;
-    let known = known.ok_or_else(|| unknown_program(program))?;
+    let known = step.required_program(program)?;
     let register = Register::at(&step.facts, &known, step.now_ms)?;
     let (overlay, shard) = (&mut *step.overlay, step.shard);
     let effects = each_row(command, |row| {

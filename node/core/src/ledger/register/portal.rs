@@ -6,26 +6,20 @@ use quorate_proto::{
     desk::DeskAction,
     outcome::Outcome,
     portal::{PortalCall, PortalJob, PortalOutcome, PortalResult},
-    register::{RegisterRow, statement::Statement},
+    register::{RegisterRow, update::RowUpdate},
 };
 
 use super::edit::{self, Edit};
 use crate::{
     keys,
-    ledger::{
-        errors::{Undecided, unknown_program},
-        reports::portal_days,
-        rows,
-        step::Step,
-    },
+    ledger::{errors::Undecided, reports::portal_days, rows, step::Step},
 };
 
 /// Decides one call, and counts it.
 pub(crate) fn decide(step: &mut Step<'_, '_>, call: &PortalCall) -> Result<Outcome, Undecided> {
     let (citizen, program) = (&call.citizen, &call.program);
     step.check_person(citizen, program)?;
-    let known = step.program(program)?;
-    let known = known.ok_or_else(|| unknown_program(program))?;
+    let known = step.required_program(program)?;
     let today = known.calendar.day(step.now_ms)?;
     let record = rows::load_record(&*step.overlay, &keys::citizen(citizen, program))?;
     let mut row = edit::row_of(&record);
@@ -55,9 +49,9 @@ fn edit_for(
 ) -> Result<(Edit, DeskAction), PortalResult> {
     match (job, refusal) {
         (PortalJob::Register(values, scheme), Some(PortalResult::NotRegistered)) => {
-            let statement = Statement {
+            let statement = RowUpdate {
                 scheme: Some(*scheme),
-                ..Statement::new(**values, 0)
+                ..RowUpdate::new(**values, 0)
             };
             Ok((Edit::Correction(statement, None), DeskAction::NewRow))
         }

@@ -10,7 +10,7 @@ use quorate_proto::{
         Entitlement,
         import::Stamp,
         scan::{ClassCount, FlaggedSlip, Job, Scan, Scanned},
-        statement::Statement,
+        update::RowUpdate,
     },
     ring::RingRange,
     sale::SaleKind,
@@ -26,8 +26,8 @@ use crate::{
     error::CoreError,
     keys::{self, StateKind},
     ledger::{
-        errors::{Undecided, check_owner, unknown_program},
-        facts::ShardFacts,
+        errors::{Undecided, check_owner},
+        facts::ShardMeta,
         holder::{
             earlier::{
                 Noted,
@@ -62,8 +62,7 @@ enum Found {
 
 /// Does the job.
 pub(crate) fn change(step: &mut Step<'_, '_>, scan: &Scan) -> Result<Outcome, Undecided> {
-    let known = step.program(&scan.program)?;
-    let known = known.ok_or_else(|| unknown_program(&scan.program))?;
+    let known = step.required_program(&scan.program)?;
     let register = Register::at(&step.facts, &known, step.now_ms)?;
     let (page, mut scanned) = register.page(&*step.overlay, scan)?;
     for (key, value) in page {
@@ -177,9 +176,9 @@ impl Register<'_> {
                 let omitted = if self.counts_members_of_others {
                     0
                 } else {
-                    Statement::MEMBERS
+                    RowUpdate::MEMBERS
                 };
-                let none = Statement::new(Entitlement::default(), omitted);
+                let none = RowUpdate::new(Entitlement::default(), omitted);
                 let noted = Noted::of(self.facts, Some(stamp.begun_ms));
                 Edit::File(none, stamp.dated_ms).apply(record, self.now_ms, &self.zone, noted);
                 mark::set(
@@ -232,7 +231,7 @@ impl Register<'_> {
     }
 }
 
-fn undo_by_mark(record: &mut CitizenRecord, stamp: Stamp, facts: &ShardFacts) -> Found {
+fn undo_by_mark(record: &mut CitizenRecord, stamp: Stamp, facts: &ShardMeta) -> Found {
     let written = row_of(record).entitlement;
     let is_due = mark::own(record, stamp).is_some_and(|it| it.fate.is_none());
     if is_due {

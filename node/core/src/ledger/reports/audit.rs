@@ -6,7 +6,6 @@ use quorate_proto::{
 };
 
 use crate::{
-    codec,
     error::CoreError,
     keys,
     ledger::{
@@ -58,8 +57,8 @@ pub(crate) fn erase_people(step: &mut Step<'_, '_>) -> Result<bool, CoreError> {
     }
     let mut seal = step.facts.erasure.get_or_insert_default().audit;
     let next = keys::audit_entries_after(seal.through);
-    let decode = |_: &[u8], value: &[u8]| codec::decode::<AuditEntry>(value);
-    let entries = rows::read(&*step.overlay, &next, limits::SWEEP_ROWS_MAX, decode)?;
+    let entries: Vec<AuditEntry> =
+        rows::read(&*step.overlay, &next, limits::SWEEP_ROWS_MAX, rows::value)?;
     // An entry from a clock that was ahead is older than every entry after it.
     let erased_ms = step.trusted_ms() - limits::AUDIT_PEOPLE_KEPT_MS;
     let Some(last_due) = entries.iter().rposition(|entry| entry.at_ms <= erased_ms) else {

@@ -13,12 +13,11 @@ use quorate_proto::{
 
 use super::{audit, portal_days};
 use crate::{
-    codec,
     error::CoreError,
     keys,
     ledger::{
         errors::{Undecided, check_owner, unknown_program},
-        facts::ShardFacts,
+        facts::ShardMeta,
         reports, rows,
         step::Step,
     },
@@ -74,15 +73,13 @@ pub(crate) fn count(step: &mut Step<'_, '_>, work: &CountDeskWork) -> Result<Out
 /// The work between two days, both inclusive.
 pub(crate) fn days(
     state: &dyn StateReader,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     (first, last): (LocalDay, LocalDay),
     page: &PageRequest,
 ) -> Result<Page<DeskDay>, Undecided> {
     check_owner(facts, POSITION)?;
     let range = (keys::desk_day(first, ""), keys::desk_day(last.plus(1), ""));
-    Ok(reports::read_page(state, range, page, |_, value| {
-        codec::decode(value)
-    })?)
+    Ok(reports::read_page(state, range, page, rows::value)?)
 }
 
 /// Erases old days, also those of portals, and the fingerprints of days that have ended, which are derived from holders. Returns whether more are due.

@@ -21,7 +21,7 @@ use crate::{
     codec::{self, ENTRY_BYTES, Stored},
     error::CoreError,
     keys,
-    ledger::{errors::Undecided, facts::ShardFacts, rows, step::Step},
+    ledger::{errors::Undecided, facts::ShardMeta, rows, step::Step},
     limits,
     state::StateReader,
 };
@@ -167,7 +167,7 @@ pub(crate) fn forget(step: &mut Step<'_, '_>, predecessor: ShardId) -> Result<bo
 /// events of a holder keep their order across a merge.
 pub(crate) fn read_next(
     state: &dyn StateReader,
-    (shard, facts): (ShardId, &ShardFacts),
+    (shard, facts): (ShardId, &ShardMeta),
     positions: &BTreeMap<ShardId, u64>,
     events_max: usize,
     now_ms: i64,
@@ -181,7 +181,7 @@ pub(crate) fn read_next(
         }
     }
     let source = unread.unwrap_or(shard);
-    let mut page = read(state, source, after(source), events_max, Some(now_ms))?;
+    let mut page = read(state, source, after(source), events_max, now_ms)?;
     if unread.is_some() {
         page.switch = rows::load(state, &keys::feed_switch(shard))?;
         page.has_more = true;
@@ -199,14 +199,14 @@ pub(crate) fn read(
     shard: ShardId,
     after: u64,
     events_max: usize,
-    now_ms: Option<i64>,
+    now_ms: i64,
 ) -> Result<FeedPage, CoreError> {
     let bounds = bounds(state, shard)?;
     let mut page = FeedPage {
         through: after.max(bounds.erased),
         erased_through_ms: (after < bounds.erased).then_some(bounds.erased_ms),
         switch: rows::load(state, &keys::feed_switch(shard))?,
-        now_ms,
+        now_ms: Some(now_ms),
         ..FeedPage::default()
     };
     // A row has one event or thousands, so few are read at a time.

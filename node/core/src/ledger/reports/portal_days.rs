@@ -12,10 +12,9 @@ use quorate_proto::{
 };
 
 use crate::{
-    codec,
     error::CoreError,
     keys,
-    ledger::{facts::ShardFacts, reports, rows, step::Step},
+    ledger::{facts::ShardMeta, reports, rows, step::Step},
     state::StateReader,
 };
 
@@ -44,13 +43,13 @@ pub(crate) fn count(
 /// The counts between two days, both inclusive. A day of a portal may appear several times, and the reader adds them up.
 pub(crate) fn days(
     state: &dyn StateReader,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     (first, last): (LocalDay, LocalDay),
     page: &PageRequest,
 ) -> Result<Page<DeskDay>, CoreError> {
     for range in ranges(state, facts, first, last.plus(1))? {
         let end = range.1.clone();
-        let mut found = reports::read_page(state, range, page, |_, value| codec::decode(value))?;
+        let mut found = reports::read_page(state, range, page, rows::value)?;
         if !found.rows.is_empty() {
             if found.next.is_empty() {
                 // The next position may have more. No row has this key.
@@ -66,7 +65,7 @@ pub(crate) fn days(
 /// The key ranges of the counts from one day up to another, one for each position that may have any.
 pub(super) fn ranges(
     state: &dyn StateReader,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     first: LocalDay,
     end: LocalDay,
 ) -> Result<Vec<KeyRange>, CoreError> {

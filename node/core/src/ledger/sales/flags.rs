@@ -9,6 +9,7 @@
 
 use std::rc::Rc;
 
+use derive_more::Constructor;
 use quorate_proto::{
     grant::Grant,
     program::Program,
@@ -37,6 +38,7 @@ use crate::{
 };
 
 /// Measures the sales of one holder.
+#[derive(Constructor)]
 pub(super) struct Measure<'a> {
     account: &'a Account,
     /// The program as it is now.
@@ -52,21 +54,7 @@ struct Over {
     lines: Vec<Counted>,
 }
 
-impl<'a> Measure<'a> {
-    pub(crate) const fn new(
-        account: &'a Account,
-        known: &'a KnownProgram,
-        claims: Claims,
-        now_ms: i64,
-    ) -> Self {
-        Self {
-            account,
-            known,
-            claims,
-            now_ms,
-        }
-    }
-
+impl Measure<'_> {
     /// Sets the excess of a sale that is being recorded, and its flags if it is to be reported.
     pub(crate) fn mark(&self, sale: &mut Sale, then: &Then) -> Result<(), CoreError> {
         let Some(usage) = &self.account.record.usage else {

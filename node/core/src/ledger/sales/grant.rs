@@ -14,7 +14,7 @@ use crate::{
     error::CoreError,
     keys,
     ledger::{
-        errors::{Undecided, conflict, unknown_program},
+        errors::{Undecided, conflict},
         holder::account::Account,
         rows::KnownProgram,
         rules::{
@@ -31,8 +31,7 @@ use crate::{
 pub(crate) fn give(step: &mut Step<'_, '_>, command: &GiveGrant) -> Result<Outcome, Undecided> {
     let (holder, id) = (&command.holder, command.request_id);
     step.check_person(&holder.citizen, &holder.program)?;
-    let known = step.program(&holder.program)?;
-    let known = known.ok_or_else(|| unknown_program(&holder.program))?;
+    let known = step.required_program(&holder.program)?;
     let products = command.lines.iter().map(|(product, _)| *product);
     if !products.clone().all(|it| known.program.has_product(it)) {
         let why = "the program has no such product";

@@ -17,7 +17,7 @@ use crate::{
     error::CoreError,
     keys,
     ledger::{
-        errors::{Undecided, conflict, unknown_program},
+        errors::{Undecided, conflict},
         holder::{
             account::{Account, RequestUse},
             earlier::Then,
@@ -34,8 +34,7 @@ use crate::{
 pub(crate) fn record(step: &mut Step<'_, '_>, command: &RecordSale) -> Result<Outcome, Undecided> {
     let RecordSale { request_id, sale } = command;
     step.check_person(&sale.citizen, &sale.program)?;
-    let known = step.program(&sale.program)?;
-    let known = known.ok_or_else(|| unknown_program(&sale.program))?;
+    let known = step.required_program(&sale.program)?;
     let command = &RecordSale {
         request_id: *request_id,
         sale: decide::recorded(&known.program, sale)?,

@@ -16,7 +16,7 @@ use crate::{
     error::CoreError,
     keys,
     ledger::{
-        errors::{Undecided, conflict, unknown_program},
+        errors::{Undecided, conflict},
         holder::{
             account::{Account, RequestUse},
             earlier::Then,
@@ -31,8 +31,7 @@ use crate::{
 /// Settles a sale, or refuses to, or repeats the answer to the same request. A refusal writes nothing.
 pub(crate) fn settle(step: &mut Step<'_, '_>, command: &SettleSale) -> Result<Outcome, Undecided> {
     step.check_person(&command.citizen, &command.program)?;
-    let known = step.program(&command.program)?;
-    let known = known.ok_or_else(|| unknown_program(&command.program))?;
+    let known = step.required_program(&command.program)?;
     let key = keys::citizen(&command.citizen, &command.program);
     let requests = [command.request_id, command.sale_request_id];
     let mut account = step.account(key, &known, &requests)?;

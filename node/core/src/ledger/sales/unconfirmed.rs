@@ -23,7 +23,7 @@ use crate::{
     error::CoreError,
     keys,
     ledger::{
-        errors::{Undecided, check_owner, conflict, unknown_program},
+        errors::{Undecided, check_owner, conflict},
         holder::{
             account::{self, Account, RequestUse, Retired},
             earlier::Then,
@@ -157,8 +157,7 @@ fn decide_without_record(
     step: &mut Step<'_, '_>,
     command: &ReviewLargeSale,
 ) -> Result<Outcome, Undecided> {
-    let known = step.program(&command.program)?;
-    let known = known.ok_or_else(|| unknown_program(&command.program))?;
+    let known = step.required_program(&command.program)?;
     let key = keys::citizen(&command.citizen, &command.program);
     let row = keys::unconfirmed_slip(&key, command.request_id);
     let stored: Option<UnconfirmedSlip> = rows::load(&*step.overlay, &row)?;
@@ -250,8 +249,7 @@ fn rejection(step: &Step<'_, '_>, command: &ReviewLargeSale, remaining: u32) -> 
 
 /// Decides a slip whose person has their record in this shard.
 fn decide(step: &mut Step<'_, '_>, command: &ReviewLargeSale) -> Result<Outcome, Undecided> {
-    let known = step.program(&command.program)?;
-    let known = known.ok_or_else(|| unknown_program(&command.program))?;
+    let known = step.required_program(&command.program)?;
     let key = keys::citizen(&command.citizen, &command.program);
     let row = keys::unconfirmed_slip(&key, command.request_id);
     let mut account = step.account(key, &known, &[command.request_id])?;

@@ -11,7 +11,7 @@ use crate::{
     error::CoreError,
     keys,
     ledger::{
-        errors::{Undecided, conflict, unknown_program},
+        errors::{Undecided, conflict},
         holder::{
             account::{Account, RequestUse},
             outside,
@@ -30,8 +30,7 @@ use crate::{
 /// instead. Deciding such an attempt again is safe: it undoes a slip that has arrived meanwhile.
 pub(crate) fn void(step: &mut Step<'_, '_>, command: &VoidSale) -> Result<Outcome, Undecided> {
     step.check_person(&command.citizen, &command.program)?;
-    let known = step.program(&command.program)?;
-    let known = known.ok_or_else(|| unknown_program(&command.program))?;
+    let known = step.required_program(&command.program)?;
     let key = keys::citizen(&command.citizen, &command.program);
     let requests = [command.request_id, command.sale_request_id];
     let mut account = step.account(key, &known, &requests)?;

@@ -66,12 +66,7 @@ fn book(
         programs.values(),
         step.book_notes()?.as_ref(),
     );
-    let mut book = Book {
-        overlay: step.overlay,
-        site: command.site,
-        product: command.product,
-        stock,
-    };
+    let mut book = Book::new(step.overlay, command.site, command.product, stock);
     book.open(&days, step.now_ms)?;
     // The counters of the stock stay as they are, because the accepted difference refers to them.
     book.enter(

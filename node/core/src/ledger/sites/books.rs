@@ -11,6 +11,7 @@ pub(crate) mod notes;
 pub(crate) mod statements;
 mod totals;
 
+use derive_more::Constructor;
 use quorate_proto::{
     books::{Books, Movements, Parts},
     encoding::DecodeError,
@@ -32,11 +33,12 @@ pub use notes::BookNotes;
 pub use totals::Totals;
 
 /// The books of one stock. The caller stores the stock afterwards.
+#[derive(Constructor)]
 pub(crate) struct Book<'b, 'v> {
-    pub(crate) overlay: &'b mut Overlay<'v>,
-    pub(crate) site: SiteKey,
-    pub(crate) product: ProductId,
-    pub(crate) stock: &'b mut StockRecord,
+    overlay: &'b mut Overlay<'v>,
+    site: SiteKey,
+    product: ProductId,
+    stock: &'b mut StockRecord,
 }
 
 impl Book<'_, '_> {

@@ -135,12 +135,7 @@ fn book(
         .then(|| rows::load_programs(&*step.overlay, step.shard));
     let others = others.transpose()?.unwrap_or_default();
     let days = ProductDays::of(product, others.values().chain(program.as_deref()), notes);
-    let mut book = Book {
-        overlay: step.overlay,
-        site,
-        product,
-        stock,
-    };
+    let mut book = Book::new(step.overlay, site, product, stock);
     if days.at(row.sold_at_ms)? < book.open(&days, step.now_ms)? {
         books::mark_late(&mut moved);
     }

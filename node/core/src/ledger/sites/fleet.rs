@@ -15,7 +15,7 @@ use crate::{
     codec,
     error::CoreError,
     keys,
-    ledger::{errors::Undecided, facts::ShardFacts, reports, rows, step::Step},
+    ledger::{errors::Undecided, facts::ShardMeta, reports, rows, step::Step},
     limits,
     state::StateReader,
 };
@@ -83,7 +83,7 @@ pub(crate) fn withdraw(
 /// The devices with this key, among a page of the shard's sites.
 pub(crate) fn key_holders(
     state: &dyn StateReader,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     public_key: &[u8; 32],
     page: &PageRequest,
 ) -> Result<Page<KeyHolder>, CoreError> {
@@ -97,7 +97,7 @@ pub(crate) fn key_holders(
 /// A page of the shard's sites.
 pub(crate) fn list(
     state: &dyn StateReader,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     page: &PageRequest,
 ) -> Result<Page<SiteFleet>, CoreError> {
     sites(state, facts, page, SiteFleet::from)
@@ -105,7 +105,7 @@ pub(crate) fn list(
 
 fn sites<T>(
     state: &dyn StateReader,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     page: &PageRequest,
     row: impl Fn(SiteRecord) -> T,
 ) -> Result<Page<T>, CoreError> {

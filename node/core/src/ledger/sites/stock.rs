@@ -65,12 +65,7 @@ pub(crate) fn change(
                 if step.facts.keeps_books() {
                     let days =
                         ProductDays::of(product, programs.values(), step.book_notes()?.as_ref());
-                    let mut book = Book {
-                        overlay: step.overlay,
-                        site,
-                        product,
-                        stock: &mut stock,
-                    };
+                    let mut book = Book::new(step.overlay, site, product, &mut stock);
                     book.open(&days, step.now_ms)?;
                 }
                 apply(&mut stock, kind, programs.values(), step.now_ms);

@@ -10,10 +10,9 @@ use quorate_proto::{
 
 use super::counted::CountedLine;
 use crate::{
-    codec,
     error::CoreError,
     keys,
-    ledger::{facts::ShardFacts, reports, rows},
+    ledger::{facts::ShardMeta, reports, rows},
     limits,
     state::StateReader,
 };
@@ -21,7 +20,7 @@ use crate::{
 /// Those among the next lines that the shard's sites have counted, or that one site has. The site of another shard has none here.
 pub(crate) fn list(
     state: &dyn StateReader,
-    facts: &ShardFacts,
+    facts: &ShardMeta,
     site: Option<SiteCode>,
     page: &PageRequest,
 ) -> Result<Page<UnsettledSale>, CoreError> {
@@ -42,7 +41,7 @@ pub(crate) fn list(
                 next: reports::next_page(&lines[..index], true),
             });
         }
-        let line: CountedLine = codec::decode(value).map_err(|fault| rows::damaged(key, fault))?;
+        let line: CountedLine = rows::decode(key, value)?;
         let Some(authorisation) = line.authorisation() else {
             continue;
         };

@@ -8,7 +8,7 @@
 use std::{num::NonZeroU32, rc::Rc};
 
 use quorate_proto::{
-    command::{GatewayCommand, RecordSlip, ReviewLargeSale, SettleSale, VoidSale},
+    command::{CommandBody, RecordSlip, ReviewLargeSale, SettleSale, VoidSale},
     id_scheme::IdScheme,
     ids::{ClusterVersion, DeviceId, PepperEpoch, RequestId, ShardId},
     mending::{KeptSale, Mending},
@@ -27,7 +27,7 @@ use crate::{
     keys::{self, StateKind},
     ledger::{
         errors::{Undecided, is_set_aside, unknown_program},
-        facts::ShardFacts,
+        facts::ShardMeta,
         holder::{
             account::{Account, RequestUse},
             earlier::Then,
@@ -217,9 +217,9 @@ impl Comparison<'_, '_, '_> {
         let slip = self.slip()?;
         let claims = slip.sale.claims;
         let steps = [
-            needs_slip.then_some(GatewayCommand::RecordLateSlip(slip)),
-            settlement.map(|it| GatewayCommand::SettleSale(SettleSale { claims, ..it })),
-            void.map(|it| GatewayCommand::VoidSale(VoidSale { claims, ..it })),
+            needs_slip.then_some(CommandBody::RecordLateSlip(slip)),
+            settlement.map(|it| CommandBody::SettleSale(SettleSale { claims, ..it })),
+            void.map(|it| CommandBody::VoidSale(VoidSale { claims, ..it })),
         ];
         Ok(Mending::Steps(steps.into_iter().flatten().collect()))
     }
@@ -251,9 +251,7 @@ impl Comparison<'_, '_, '_> {
             claims: self.slip()?.sale.claims,
             original: None,
         };
-        Ok(Mending::Steps(vec![GatewayCommand::ReviewLargeSale(
-            review,
-        )]))
+        Ok(Mending::Steps(vec![CommandBody::ReviewLargeSale(review)]))
     }
 
     /// The quantity of the slip that has settled the kept sale. It may be larger than the grant.
@@ -416,7 +414,7 @@ fn correction() -> Correction {
     }
 }
 
-fn pepper_of(facts: &ShardFacts, epoch: PepperEpoch) -> Option<PepperName> {
+fn pepper_of(facts: &ShardMeta, epoch: PepperEpoch) -> Option<PepperName> {
     let peppers = facts.peppers?;
     let previous = peppers.previous.filter(|_| epoch == peppers.oldest_epoch());
     let current = (epoch == peppers.epoch).then_some(peppers.current);

@@ -1,7 +1,7 @@
 //! Freezes shards, and makes the first state of a new shard from theirs (`docs/internals/adr/0046`).
 //!
 //! Rows of citizens and sites are keyed by ring position, so they stay where they are. So do the counts, the outboxes and the feeds, which
-//! the new shard owns as its [`Heritage`]. Only the few rows that decisions depend on are combined, so the work does not grow with the data.
+//! the new shard owns as its [`Predecessors`]. Only the few rows that decisions depend on are combined, so the work does not grow with the data.
 //!
 //! Invariants: the state of a frozen shard does not change; the new state depends on nothing but those of its parts.
 
@@ -19,14 +19,14 @@ use quorate_proto::{
     ring::RingRange,
 };
 
-use super::{erasure::Erasure, heritage::Heritage, repair::RepairFacts};
+use super::{erasure::Erasure, predecessors::Predecessors, repair::RepairFacts};
 use crate::{
     codec::{self, Stored},
     error::CoreError,
     keys,
     ledger::{
         errors::Undecided,
-        facts::{ShardFacts, Watermark},
+        facts::{ShardMeta, Watermark},
         rows,
         sites::books::BookNotes,
         step::Step,
@@ -39,7 +39,7 @@ use crate::{
 struct Part {
     shard: ShardId,
     range: RingRange,
-    facts: ShardFacts,
+    facts: ShardMeta,
 }
 
 /// A key, and its decoded value.
@@ -56,7 +56,7 @@ pub(crate) fn freeze(step: &mut Step<'_, '_>, merge: &Merge) -> Result<Outcome, 
     Ok(Outcome::Done)
 }
 
-impl ShardFacts {
+impl ShardMeta {
     /// Refuses a query or, with its body, a command while the shard is frozen. The sender tries again, and finds the new shard.
     pub(crate) fn check_not_frozen(
         &self,
@@ -120,12 +120,14 @@ pub fn merge(
 }
 
 /// `parts`: in ring order, and not empty.
-fn merged_facts(parts: &[Part], range: RingRange) -> ShardFacts {
+fn merged_facts(parts: &[Part], range: RingRange) -> ShardMeta {
     let all = || parts.iter().map(|part| &part.facts);
-    let mut merged = ShardFacts {
+    let mut merged = ShardMeta {
         range: Some(range),
-        heritage: Some(Heritage::of(parts.iter().map(|it| (it.shard, &it.facts)))),
-        ..ShardFacts::default()
+        heritage: Some(Predecessors::of(
+            parts.iter().map(|it| (it.shard, &it.facts)),
+        )),
+        ..ShardMeta::default()
     };
     for facts in all() {
         merged.epoch = merged.epoch.max(facts.epoch.next());
@@ -154,13 +156,12 @@ fn merged_facts(parts: &[Part], range: RingRange) -> ShardFacts {
     corrections.drain(..surplus);
 
     let oldest = |it: Option<Peppers>| it.map_or(PepperEpoch::FIRST, Peppers::oldest_epoch);
-    let has_retired_rows = |it: &ShardFacts| {
-        it.deleting_after.is_some() || oldest(it.peppers) < oldest(merged.peppers)
-    };
+    let has_retired_rows =
+        |it: &ShardMeta| it.deleting_after.is_some() || oldest(it.peppers) < oldest(merged.peppers);
     merged.deleting_after = all().any(has_retired_rows).then(|| Vec::new().into());
 
     // The lowest number, so that an outbox that has missed a repair is still rewound.
-    let rewound_for = all().map(ShardFacts::rewound_for).min().unwrap_or(0);
+    let rewound_for = all().map(ShardMeta::rewound_for).min().unwrap_or(0);
     merged.repairs = (rewound_for > 0).then(|| RepairFacts {
         rewound_for,
         ..RepairFacts::default()

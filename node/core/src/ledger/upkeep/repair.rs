@@ -19,7 +19,7 @@ use crate::{
     checkpoint, codec,
     error::CoreError,
     keys::{self, StateKind},
-    ledger::{errors::Undecided, facts::ShardFacts, rows, sites::books::notes, step::Step},
+    ledger::{errors::Undecided, facts::ShardMeta, rows, sites::books::notes, step::Step},
     state::StateReader as _,
 };
 
@@ -37,7 +37,7 @@ pub struct RepairFacts {
     pub outbox_offsets: Vec<(u64, u64)>,
 }
 
-impl ShardFacts {
+impl ShardMeta {
     /// Whether the shard was repaired, and waits for rows from the archive.
     #[must_use]
     pub fn is_refilling(&self) -> bool {
@@ -142,7 +142,7 @@ pub(crate) fn refill(step: &mut Step<'_, '_>, refill: &Refill) -> Result<Outcome
     let archived = refill
         .facts
         .as_ref()
-        .map(|facts| codec::decode::<ShardFacts>(facts));
+        .map(|facts| codec::decode::<ShardMeta>(facts));
     let archived = archived.transpose().map_err(refused)?;
     if archived
         .as_ref()
@@ -165,7 +165,7 @@ pub(crate) fn refill(step: &mut Step<'_, '_>, refill: &Refill) -> Result<Outcome
     }
     if let Some(archived) = archived {
         let own = &step.facts;
-        step.facts = ShardFacts {
+        step.facts = ShardMeta {
             range: own.range,
             epoch: own.epoch,
             clock_ms: own.clock_ms.max(archived.clock_ms),
@@ -267,7 +267,7 @@ impl RefillPlan {
 
     /// The last step, from the facts of the archived shard.
     #[must_use]
-    pub fn last_step(&self, archived: &ShardFacts) -> Refill {
+    pub fn last_step(&self, archived: &ShardMeta) -> Refill {
         let facts = if self.archived == self.shard {
             archived.clone()
         } else {

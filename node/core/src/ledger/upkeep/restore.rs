@@ -13,12 +13,12 @@ use quorate_proto::{
 };
 
 use crate::{
-    checkpoint, codec,
+    checkpoint,
     error::CoreError,
     keys::{self, StateKind},
     ledger::{
         errors::Undecided,
-        facts::{RestoredBackup, ShardFacts},
+        facts::{RestoredBackup, ShardMeta},
         legacy::versions,
         reports::audit,
         rows,
@@ -89,7 +89,7 @@ fn begin(step: &mut Step<'_, '_>, backup: BackupId) -> Result<(), Undecided> {
     }
     let last = keys::last_audit_entry();
     let entries = log.iter().filter(|(key, _)| *key != last).cloned();
-    let actions = rows::decoded(entries.collect(), |_, value| codec::decode(value))?;
+    let actions = rows::decoded(entries.collect(), rows::value)?;
     for (key, _) in log {
         step.overlay.delete(key);
     }
@@ -164,7 +164,7 @@ fn check_row(step: &Step<'_, '_>, row: &StoredRow) -> Result<(), CommandError> {
 
 /// Opens the shard.
 fn end(step: &mut Step<'_, '_>, totals: &ShardTotals) -> Result<(), CoreError> {
-    let ShardFacts {
+    let ShardMeta {
         totals: own_totals,
         restored,
         ..

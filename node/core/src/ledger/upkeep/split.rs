@@ -15,7 +15,7 @@ use quorate_proto::{
 use crate::{
     error::CoreError,
     keys,
-    ledger::{errors::Undecided, facts::ShardFacts, rows, step::Step},
+    ledger::{errors::Undecided, facts::ShardMeta, rows, step::Step},
     limits,
     state::StateReader,
 };
@@ -52,7 +52,7 @@ pub(crate) fn split(step: &mut Step<'_, '_>, split: Split) -> Result<Outcome, Un
     Ok(Outcome::Done)
 }
 
-impl ShardFacts {
+impl ShardMeta {
     /// The first facts of a shard that is split off with this range.
     pub(super) fn split_off(&self, range: RingRange) -> Self {
         Self {

@@ -12,9 +12,9 @@ use quorate_proto::{
     stock::SiteSale,
 };
 
-use super::heritage;
+use super::predecessors;
 use crate::{
-    codec::{self, Stored},
+    codec,
     error::CoreError,
     keys::{self, StateKind},
     ledger::{
@@ -50,7 +50,7 @@ pub(crate) fn sweep(step: &mut Step<'_, '_>, elapsed_ms: i64) -> Result<Outcome,
         && (audit::erase_people(step)?
             || feed::erase(step, step.shard)?
             || desk::erase(step)?
-            || heritage::tidy(step)?)
+            || predecessors::tidy(step)?)
     {
         return Ok(Outcome::Done);
     }
@@ -148,9 +148,9 @@ fn sweep_own_row(
     let is_sale = StateKind::of(key) == Some(StateKind::OlderSale);
     let empty = step.account_of(Vec::new(), CitizenRecord::default(), known);
     let is_due = if is_sale {
-        empty.is_deletable(&decode::<Sale>(key, value)?)
+        empty.is_deletable(&rows::decode::<Sale>(key, value)?)
     } else {
-        let mut request: UnsoldRequest = decode(key, value)?;
+        let mut request: UnsoldRequest = rows::decode(key, value)?;
         // An earlier row of this step may have had it changed.
         if redate::redate_voids(&step.facts, &mut request, empty.now_ms)
             && step.overlay.get(key).map_err(CoreError::from)?.as_deref() == Some(value)
@@ -236,7 +236,7 @@ fn marks_a_copy(step: &Step<'_, '_>, epoch: Option<PepperEpoch>, known: &KnownPr
 }
 
 fn sweep_slip(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<(), Undecided> {
-    let mut stored: UnconfirmedSlip = decode(&key, value)?;
+    let mut stored: UnconfirmedSlip = rows::decode(&key, value)?;
     let (sale, id) = (&stored.slip.sale, stored.slip.request_id);
     let Some(known) = step.program_or_removed(&sale.program)? else {
         return Ok(());
@@ -284,7 +284,7 @@ fn was_sold_online(
 }
 
 fn sweep_counted(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<(), CoreError> {
-    let line: CountedLine = decode(&key, value)?;
+    let line: CountedLine = rows::decode(&key, value)?;
     let mut is_due = line.is_due(step.trusted_ms(), step.facts.rewound_for());
     // An unsettled sale is listed for as long as its holder's record has it.
     if let Some(open) = line.authorisation() {
@@ -300,7 +300,7 @@ fn sweep_counted(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<
 }
 
 fn sweep_journal(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<(), CoreError> {
-    let mut journal: StockJournal = decode(&key, value)?;
+    let mut journal: StockJournal = rows::decode(&key, value)?;
     let erased_ms = step.trusted_ms() - limits::DELETION_MS;
     let due = journal.changes.partition_point(|it| it.at_ms <= erased_ms);
     if due == journal.changes.len() {
@@ -314,7 +314,7 @@ fn sweep_journal(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<
 
 /// A sale in one of the lists of its site.
 fn sweep_listed(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<(), CoreError> {
-    let listed: SiteSale = decode(&key, value)?;
+    let listed: SiteSale = rows::decode(&key, value)?;
     let Some(known) = step.program_or_removed(&listed.program)? else {
         return Ok(());
     };
@@ -326,8 +326,4 @@ fn sweep_listed(step: &mut Step<'_, '_>, key: Vec<u8>, value: &[u8]) -> Result<(
         step.overlay.delete(key);
     }
     Ok(())
-}
-
-fn decode<T: Stored>(key: &[u8], value: &[u8]) -> Result<T, CoreError> {
-    codec::decode(value).map_err(|fault| rows::damaged(key, fault))
 }

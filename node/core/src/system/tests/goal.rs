@@ -53,7 +53,7 @@ impl Cluster {
 
     fn upgrade_nodes(&mut self) {
         for known in self.view().unwrap().nodes {
-            let supported = crate::version::SUPPORTED;
+            let supported = crate::version::SUPPORTED.replayed();
             self.apply(register_founding(NodeInfo { supported, ..known }))
                 .unwrap();
         }
@@ -317,7 +317,7 @@ fn leaders_that_an_operator_chose_last_until_an_operator_balances() {
             .unwrap();
         cluster.complete();
         assert_eq!(cluster.leaders(), [1; 6]);
-        cluster.start(OperationKind::Balance).unwrap();
+        cluster.start(OperationKind::Rebalance).unwrap();
         assert_eq!(cluster.leaders(), [1, 1, 2, 2, 3, 3]);
     }
 }

@@ -161,7 +161,7 @@ fn an_operation_that_is_not_needed_has_no_plan() {
     cluster.apply(cancel(1)).unwrap();
     let view = cluster.view().unwrap();
     let plan = |kind| crate::system::operations::plan(&view, &start(kind, false));
-    assert_ne!(plan(OperationKind::Balance), Plan::default());
+    assert_ne!(plan(OperationKind::Rebalance), Plan::default());
     assert_eq!(plan(give_back(4)), Plan::default(), "it is not drained");
 }
 
@@ -345,7 +345,7 @@ fn a_new_node_gets_its_share_and_a_returned_one_too() {
     assert_eq!(share(&cluster, 1), 0);
     let mut balance = Cluster::default();
     balance.rows.clone_from(&cluster.rows);
-    balance.start(OperationKind::Balance).unwrap();
+    balance.start(OperationKind::Rebalance).unwrap();
     balance.complete();
     assert_eq!(share(&balance, 1), 0, "a drained node gets nothing");
     cluster.start(give_back(1)).unwrap();
@@ -496,7 +496,7 @@ fn a_cancelled_operation_gives_up_what_has_not_joined_yet() {
             .contains("no operation 2")
     );
     cluster.complete();
-    cluster.start(OperationKind::Balance).unwrap();
+    cluster.start(OperationKind::Rebalance).unwrap();
     cluster.complete();
     assert!(
         cluster
@@ -592,7 +592,7 @@ fn the_number_of_operations_is_limited() {
         cluster.apply(cancel(number)).unwrap();
     }
     for _ in 0..limits::OPERATIONS_KEPT_MAX {
-        cluster.start(OperationKind::Balance).unwrap();
+        cluster.start(OperationKind::Rebalance).unwrap();
     }
     let operations = cluster.view().unwrap().operations;
     assert_eq!(operations.len(), limits::OPERATIONS_KEPT_MAX);

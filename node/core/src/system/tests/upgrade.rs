@@ -104,7 +104,25 @@ fn a_held_version_rises_only_when_the_upgrade_is_finished() {
     assert_eq!(cluster.version(), 3);
 }
 
-/// The first entry of a cluster has the first version that the build of its leader supports.
+#[test]
+fn a_migration_ignores_a_hold_and_the_versions_of_the_nodes() {
+    for before in [1, 7] {
+        let mut cluster = Cluster::formed(1, &[1, 2, 3]);
+        for id in 1..=3 {
+            cluster.apply(register(build(id, before))).unwrap();
+        }
+        cluster.apply(hold(true)).unwrap();
+        let mut overlay = Overlay::new(&cluster.rows);
+        apply(&mut overlay, ClusterVersion::NINTH, &SystemCommand::Migrate).unwrap();
+        let migrated = view(&overlay).unwrap().unwrap();
+        assert_eq!(
+            migrated.cluster_version,
+            ClusterVersion::NINTH,
+            "from {before}"
+        );
+    }
+}
+
 #[test]
 fn a_new_cluster_has_the_version_of_its_first_entry() {
     let nothing = BTreeMap::<Vec<u8>, Vec<u8>>::new();

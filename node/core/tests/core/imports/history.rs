@@ -72,7 +72,7 @@ pub(crate) fn encoded() -> (&'static str, Vec<u8>) {
     for (class, later_ms) in [("other", 0), ("small", 1)] {
         shard.apply(correct(1, whole(class, 1), shard.now_ms + later_ms));
     }
-    let record = &shard.rows[&keys::citizen(&citizen(1), &mask())];
+    let record = &shard.rows[&record_key(1)];
     ("citizen-with-sources", record.clone())
 }
 
@@ -143,7 +143,7 @@ fn the_count_of_an_undo_names_slips_also_where_the_mark_is_forgotten() {
     assert_eq!(nights.judged(), "+-++++");
     let job = Job::Undo(nights.imports[1].stamp());
     let query = Query::ScanRegister(scan(RingPosition(0), job));
-    let scanned = Scanned::try_from(nights.shard.answer(&query)).unwrap();
+    let scanned = nights.shard.ask::<Scanned>(&query);
     assert_eq!(scanned.slips.len(), 1);
 }
 

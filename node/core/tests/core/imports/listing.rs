@@ -20,7 +20,7 @@ pub(crate) fn encoded() -> [(&'static str, Vec<u8>); 1] {
     let mut shard = Shard::extended();
     shard.apply(portal::register(1, None));
     shard.night(&[1]);
-    let record = &shard.rows[&keys::citizen(&citizen(1), &mask())];
+    let record = &shard.rows[&record_key(1)];
     [("citizen-listed", record.clone())]
 }
 

@@ -1,10 +1,9 @@
 //! Imports of two ID schemes and their undos, in any order.
 
 use proptest::{collection, prelude::*};
-use quorate_proto::{limits::IMPORTS_REMEMBERED, register::statement::SchemeTag};
+use quorate_proto::{limits::IMPORTS_REMEMBERED, register::update::SchemeTag};
 
 use super::*;
-use crate::common::is_latest;
 
 /// Odd holders have one scheme, and even ones the other.
 const HOLDERS: [u64; 6] = [11, 12, 13, 14, 15, 16];
@@ -28,7 +27,7 @@ fn tag(holder: u64) -> SchemeTag {
     SchemeTag::of(["PERMIT", "REFUGEE"][holder as usize % 2])
 }
 
-fn about(who: u64, class: &str) -> Statement {
+fn about(who: u64, class: &str) -> RowUpdate {
     whole(class, 1).about(tag(who), ClusterVersion::SEVENTH)
 }
 
@@ -215,7 +214,7 @@ fn the_count_of_an_undo_names_the_slips_that_its_rows_have_flagged() {
     shard.uploaded(rice(11, 1).slip(41, wrong.file.dated_ms - 1));
     shard.uploaded(rice(13, 1).slip(42, shard.now_ms));
     let query = Query::ScanRegister(scan(RingPosition(0), Job::Undo(wrong.stamp())));
-    let slips = |shard: &Shard| Scanned::try_from(shard.answer(&query)).unwrap().slips;
+    let slips = |shard: &Shard| shard.ask::<Scanned>(&query).slips;
     let before = slips(&shard);
     assert_eq!(before.len(), 40);
     shard.undo_import(&wrong);
@@ -241,21 +240,6 @@ impl Story {
         let queries = [undo, scan(RingPosition(0), Job::Count)]
             .map(Query::ScanRegister)
             .to_vec();
-        Self {
-            commands,
-            outcomes,
-            answers: queries.iter().map(|query| shard.answer(query)).collect(),
-            queries,
-            shard,
-        }
+        Self::asking(queries, shard, commands, outcomes)
     }
-}
-
-#[test]
-fn a_scheme_needs_the_seventh_version() {
-    assert!(
-        Story::of_undos()
-            .batches()
-            .all(|it| it.since() == ClusterVersion::SEVENTH)
-    );
 }

@@ -4,18 +4,18 @@ use std::{collections::BTreeSet, fmt::Debug, time::Duration};
 
 use anyhow::{bail, ensure};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
-use quorate_client::{AdminClient, StockClient};
+use quorate_client::AdminClient;
 use quorate_harness::{
     archive::Archiver,
-    checker::{AnyHistory, facts::Totals},
     cluster::{Cluster, SITES},
+    history::{History, Totals},
     judge, pepper,
     scheme::{self, Scheme},
     shelves::drained,
 };
 use quorate_proto::{
     admin::{ListProgramsRequest, RuleVersion},
-    v1::{GetStockRequest, ProductStock, Purchase},
+    v1::{ProductStock, Purchase},
 };
 
 use crate::testbed::panics;
@@ -50,7 +50,7 @@ impl RunningArchive {
         })
     }
 
-    pub(super) fn add_holders(&mut self, history: &AnyHistory) {
+    pub(super) fn add_holders(&mut self, history: &History) {
         self.holders.extend(history.calls().map(|call| call.holder));
     }
 
@@ -106,8 +106,7 @@ impl RunningArchive {
         let mut stock = Vec::new();
         for site in 0..SITES.len() {
             let terminal = cluster.terminal(site * cluster.gateways.len())?;
-            let read = terminal.read(GetStockRequest {}, StockClient::get_stock, CALL_TIME_MAX);
-            stock.push(read.await?.products);
+            stock.push(terminal.stock(CALL_TIME_MAX).await?.products);
         }
         let (terminal, program) = (cluster.terminal(0)?, scheme.program().id());
         let lists = self.holders.iter().map(async |&holder| {
@@ -128,14 +127,10 @@ impl RunningArchive {
 fn same<T: Debug + PartialEq>(what: &str, original: &[T], restored: &[T]) -> anyhow::Result<()> {
     let indexes = 0..original.len().max(restored.len());
     let mut pairs = indexes.map(|index| (original.get(index), restored.get(index)));
-    match pairs.find(|(original, restored)| original != restored) {
-        Some((original, restored)) => {
-            bail!(
-                "other {what}: the cluster had {original:?}, and the restored one has {restored:?}"
-            )
-        }
-        None => Ok(()),
+    if let Some((original, restored)) = pairs.find(|(original, restored)| original != restored) {
+        bail!("other {what}: the cluster had {original:?}, and the restored one has {restored:?}");
     }
+    Ok(())
 }
 
 #[cfg(test)]

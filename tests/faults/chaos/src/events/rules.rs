@@ -6,8 +6,8 @@ use std::time::Duration;
 use anyhow::{Context as _, ensure};
 use quorate_client::{AdminClient, Operator};
 use quorate_harness::{
-    checker::AnyHistory,
     cluster::Cluster,
+    history::History,
     scheme::{self, Scheme},
 };
 use quorate_link::Env;
@@ -106,7 +106,7 @@ impl RuleChanges {
             let request = PutProgramRequest {
                 expected_version: std::mem::take(&mut stored.version),
                 program: Some(stored),
-                immediate: false,
+                ..PutProgramRequest::default()
             };
             let put = self
                 .operator
@@ -142,7 +142,7 @@ impl RuleChanges {
     }
 
     /// A history that was recorded under the first rule alone, with the later ones.
-    pub(super) fn with_all_rules(&self, history: AnyHistory) -> AnyHistory {
+    pub(super) fn with_all_rules(&self, history: History) -> History {
         let mut complete = scheme::empty_history(&self.program);
         complete.append(history);
         complete

@@ -12,7 +12,11 @@ use anyhow::{Context as _, bail, ensure};
 use rand::rngs::StdRng;
 
 use super::{InjectedFault, files, proof};
-use crate::{kind::Kind, links::Endpoint, testbed::Testbed};
+use crate::{
+    kind::Kind,
+    links::Endpoint,
+    testbed::{Testbed, holds_within},
+};
 
 /// Damage is found when the node starts, or when every row is read once.
 const NOTICED_AT_START_MAX: Duration = Duration::from_secs(10);
@@ -39,17 +43,12 @@ pub(super) async fn change_files(
     fault: &mut InjectedFault,
     rng: &mut StdRng,
 ) -> anyhow::Result<()> {
-    let (node, data, env) = (fault.first()?, testbed.data(fault.first()?), testbed.env());
+    let (node, data) = (fault.first()?, testbed.data(fault.first()?));
     for attempt in 0..ATTEMPTS {
         if fault.kind == Kind::Truncation {
-            let deadline = env.monotonic() + LONG_FILE_TIME_MAX;
-            while !files::has_long_file(&data)? {
-                ensure!(
-                    env.monotonic() < deadline,
-                    "no file of node {node} is growing"
-                );
-                env.sleep(Duration::from_millis(100)).await;
-            }
+            let is_long = async || files::has_long_file(&data);
+            let has_grown = holds_within(&testbed.cluster, LONG_FILE_TIME_MAX, is_long).await;
+            ensure!(has_grown, "no file of node {node} is growing");
         }
         testbed.kill(Endpoint::Node(node))?;
         let damage = match fault.kind {
@@ -112,7 +111,7 @@ async fn start_damaged(
             everything_was_read,
         });
     };
-    let log = testbed.log_since(node, fault.log);
+    let log = testbed.node(node).log_since(fault.log);
     let said = proof::complaint(&log, &COMPLAINTS)?;
     Ok(Notice::Stopped(format!(
         "node {node} stopped with {status}: {said}"

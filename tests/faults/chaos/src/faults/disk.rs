@@ -2,17 +2,11 @@
 
 use std::time::Duration;
 
-use anyhow::{Context as _, ensure};
+use anyhow::Context as _;
 use rand::{RngExt as _, rngs::StdRng};
 
-use super::{END_BY_ITSELF_MAX, FROZEN_MAX, InjectedFault, proof};
-use crate::{
-    grants::Led,
-    kind::Kind,
-    links::Endpoint,
-    shim::EIO,
-    testbed::{Testbed, process},
-};
+use super::{FROZEN_MAX, InjectedFault, proof};
+use crate::{grants::Led, kind::Kind, links::Endpoint, testbed::Testbed};
 
 const HOUR_MS: i64 = 3_600_000;
 /// Clock offsets, in milliseconds. With the first two a node may lead, with the others it must not: if it stamps an entry all
@@ -68,15 +62,6 @@ pub(super) fn right_clock(testbed: &mut Testbed, fault: &mut InjectedFault) -> a
     Ok(())
 }
 
-pub(super) fn slow_sync(
-    testbed: &mut Testbed,
-    fault: &mut InjectedFault,
-    rng: &mut StdRng,
-) -> anyhow::Result<()> {
-    let by = Duration::from_millis(rng.random_range(20..250));
-    testbed.shim(fault.first()?)?.delay_syncs(by)
-}
-
 pub(super) fn right_sync(testbed: &mut Testbed, fault: &mut InjectedFault) -> anyhow::Result<()> {
     let node = fault.first()?;
     testbed.shim(node)?.delay_syncs(Duration::ZERO)?;
@@ -94,28 +79,16 @@ pub(super) async fn end_hang(
     right_sync(testbed, fault)
 }
 
-pub(super) fn fail_sync(testbed: &mut Testbed, fault: &mut InjectedFault) -> anyhow::Result<()> {
-    testbed.shim(fault.first()?)?.fail_syncs(EIO)
-}
-
 /// A node whose sync failed must stop: what is on its disk is unknown.
 pub(super) async fn sync_again(
     testbed: &mut Testbed,
     fault: &mut InjectedFault,
 ) -> anyhow::Result<()> {
     let node = fault.first()?;
-    let ended = testbed.stops_by_itself(node, END_BY_ITSELF_MAX).await;
+    fault.prove_stop(testbed, "Input/output error").await?;
     testbed.shim(node)?.fail_syncs(0)?;
-    let failed = proof::counted(fault.kind, &fault.counted(testbed, Some(node))?)?;
-    let status = ended.with_context(|| format!("node {node} is still running: {failed}"))?;
-    let log = testbed.log_since(node, fault.log);
-    ensure!(
-        log.contains("Input/output error"),
-        "node {node} did not log why it stopped"
-    );
-    fault.prove(format!(
-        "{failed}; node {node} logged it and stopped with {status}"
-    ));
+    let moved = fault.counted(testbed, Some(node))?;
+    fault.prove(proof::counted(fault.kind, &moved)?);
     testbed.start_again(Endpoint::Node(node))
 }
 
@@ -148,15 +121,8 @@ pub(super) fn make_room(testbed: &mut Testbed, fault: &InjectedFault) -> anyhow:
 
 pub(super) async fn unfill(testbed: &mut Testbed, fault: &mut InjectedFault) -> anyhow::Result<()> {
     let node = fault.first()?;
-    let ended = testbed.stops_by_itself(node, END_BY_ITSELF_MAX).await;
+    fault.prove_stop(testbed, "No space left on device").await?;
     testbed.volume(node)?.unfill()?;
-    let status = ended.with_context(|| format!("node {node} is still running with a full disk"))?;
-    let log = testbed.log_since(node, fault.log);
-    ensure!(
-        log.contains("No space left on device"),
-        "node {node} did not log why it stopped"
-    );
-    fault.prove(format!("node {node} logged it and stopped with {status}"));
     testbed.start_again(Endpoint::Node(node))
 }
 
@@ -175,7 +141,7 @@ pub(super) async fn cut_power(
         fault.impaired.insert(node);
         let lost = testbed.env().monotonic();
         cut(testbed, &[node]).await?;
-        testbed.probes.leader_lost(&led, lost)?;
+        testbed.probes.leader_lost(&led, lost);
         cut_nodes.push(node.to_string());
         testbed.volume(node)?.restore_power()?;
         if left > 0 {
@@ -210,11 +176,10 @@ pub(super) async fn cut_all_power(
 async fn cut(testbed: &mut Testbed, nodes: &[u16]) -> anyhow::Result<()> {
     let env = testbed.env();
     for &node in nodes {
-        process(&mut testbed.cluster, Endpoint::Node(node))?.freeze()?;
+        testbed.node(node).freeze()?;
     }
     for &node in nodes {
-        let process = process(&mut testbed.cluster, Endpoint::Node(node))?;
-        process.frozen(&env, FROZEN_MAX).await?;
+        testbed.node(node).frozen(&env, FROZEN_MAX).await?;
     }
     for &node in nodes {
         testbed.volume(node)?.cut_power()?;

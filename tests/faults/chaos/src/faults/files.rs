@@ -162,8 +162,8 @@ pub(super) fn cut_off(data: &Path, rng: &mut StdRng) -> anyhow::Result<Damage> {
 }
 
 /// Whether any file can be truncated.
-pub(super) fn has_long_file(data: &Path) -> anyhow::Result<bool> {
-    Ok(!long_files(data)?.is_empty())
+pub(super) fn has_long_file(data: &Path) -> bool {
+    long_files(data).is_ok_and(|files| !files.is_empty())
 }
 
 fn long_files(data: &Path) -> anyhow::Result<Vec<(PathBuf, u64)>> {

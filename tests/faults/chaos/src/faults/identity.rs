@@ -23,14 +23,8 @@ pub(super) async fn attach_foreign_disk(
     testbed: &mut Testbed,
     fault: &mut InjectedFault,
 ) -> anyhow::Result<()> {
-    let node = fault.first()?;
-    restart(testbed, node, Some(Mistake::RehearsalDisk))?;
-    let ended = testbed.stops_by_itself(node, END_BY_ITSELF_MAX).await;
-    let status = ended.context("it runs with a disk of another founding")?;
-    let log = testbed.log_since(node, fault.log);
-    let said = proof::complaint(&log, &[FOUNDING_COMPLAINT])?;
-    fault.prove(format!("node {node} stopped with {status}: {said}"));
-    Ok(())
+    restart(testbed, fault.first()?, Some(Mistake::RehearsalDisk))?;
+    fault.prove_stop(testbed, FOUNDING_COMPLAINT).await
 }
 
 /// Starts a copy of a running node at another address. The copy must stop and say why.
@@ -40,11 +34,11 @@ pub(super) async fn start_clone(
 ) -> anyhow::Result<()> {
     let (node, env) = (fault.first()?, testbed.env());
     // As in a snapshot of a virtual machine.
-    let original = testbed.cluster.node(node.into());
+    let original = testbed.node(node);
     original.freeze()?;
     original.frozen(&env, FROZEN_MAX).await?;
     let mut clone = testbed.cluster.clone_node(node)?;
-    testbed.cluster.node(node.into()).thaw()?;
+    testbed.node(node).thaw()?;
     clone.start(&[])?;
     let status = clone.ended(&env, END_BY_ITSELF_MAX).await?;
     let log = clone.log();
@@ -121,7 +115,7 @@ pub(super) async fn start_without_volume(
 /// The old disk must have been taken back. Starts the other nodes again.
 pub(super) fn check_old_disk(testbed: &mut Testbed, fault: &InjectedFault) -> anyhow::Result<()> {
     let node = fault.first()?;
-    let runs = testbed.cluster.node(node.into()).is_running();
+    let runs = testbed.node(node).is_running();
     ensure!(runs, "node {node} stopped with its old disk");
     let mut others = fault.nodes[1..].iter();
     others.try_for_each(|other| testbed.start_again(Endpoint::Node(*other)))

@@ -9,22 +9,12 @@ use super::{InjectedFault, proof};
 use crate::{
     grants::Led,
     kind::Kind,
-    links::{Endpoint, Quality},
-    testbed::{GATEWAYS, Testbed},
+    links::{CUT, Endpoint, Quality},
+    testbed::{GATEWAYS, Testbed, holds_within},
 };
 
 /// For how much longer a fault that has had no effect is held.
 const EFFECT_TIME_MAX: Duration = Duration::from_secs(30);
-const POLL_INTERVAL: Duration = Duration::from_millis(100);
-
-const CUT: Quality = Quality {
-    cut: true,
-    delay: Duration::ZERO,
-    jitter: Duration::ZERO,
-    bytes_per_second: None,
-    breaks: 0,
-    is_access_line: false,
-};
 
 fn others(testbed: &Testbed, node: u16) -> impl Iterator<Item = Endpoint> + use<> {
     let nodes = testbed.nodes().into_iter();
@@ -44,7 +34,8 @@ pub(super) fn isolate(
     for other in others(testbed, node) {
         testbed.links.set_both(Endpoint::Node(node), other, CUT);
     }
-    testbed.probes.leader_lost(led, lost)
+    testbed.probes.leader_lost(led, lost);
+    Ok(())
 }
 
 /// Cuts a node off from every process. Nobody is told: what is sent waits, and so do new connections.
@@ -135,17 +126,14 @@ pub(super) async fn heal(
     fault: &mut InjectedFault,
     rng: &mut StdRng,
 ) -> anyhow::Result<()> {
-    let mut moved = fault.counted(testbed, None)?;
+    let effect = || proof::counted(fault.kind, &fault.counted(testbed, None)?);
     // Connections break by chance, and on a busy machine none may have yet.
-    let deadline = testbed.env().monotonic() + EFFECT_TIME_MAX;
-    while proof::counted(fault.kind, &moved).is_err() && testbed.env().monotonic() < deadline {
-        testbed.env().sleep(POLL_INTERVAL).await;
-        moved = fault.counted(testbed, None)?;
-    }
+    holds_within(&testbed.cluster, EFFECT_TIME_MAX, async || effect().is_ok()).await;
+    let proof = effect();
     testbed.links.heal();
     if rng.random_bool(0.5) {
         testbed.links.break_all();
     }
-    fault.prove(proof::counted(fault.kind, &moved)?);
+    fault.prove(proof?);
     Ok(())
 }

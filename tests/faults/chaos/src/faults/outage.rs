@@ -9,11 +9,6 @@ use crate::{links::Endpoint, testbed::Testbed};
 /// The share of silent zones that is the first one. Its nodes come first in every list that is sorted by id.
 const FIRST_ZONE: f64 = 0.5;
 
-pub(super) fn silence_node(testbed: &Testbed, fault: &InjectedFault) -> anyhow::Result<()> {
-    network::silence(testbed, fault.first()?);
-    Ok(())
-}
-
 pub(super) fn silence_zone(
     testbed: &Testbed,
     fault: &mut InjectedFault,

@@ -9,9 +9,11 @@ use super::{FROZEN_MAX, InjectedFault};
 use crate::{
     grants::Led,
     links::Endpoint,
-    testbed::{GATEWAYS, Testbed, process},
+    testbed::{GATEWAYS, Testbed},
 };
 
+/// Time limit for a node to end after SIGTERM.
+const END_TIME_MAX: Duration = Duration::from_secs(30);
 /// A node is whole within this time after a graceful restart, unless another fault affects it too.
 const WHOLE_AGAIN_MAX: Duration = Duration::from_secs(15);
 
@@ -22,7 +24,7 @@ pub(super) fn kill(
 ) -> anyhow::Result<()> {
     let (node, lost) = (fault.first()?, testbed.env().monotonic());
     testbed.kill(Endpoint::Node(node))?;
-    testbed.probes.leader_lost(led, lost)?;
+    testbed.probes.leader_lost(led, lost);
     fault.prove(format!("node {node} was killed"));
     Ok(())
 }
@@ -67,13 +69,14 @@ pub(super) fn pause(
     led: &Led,
 ) -> anyhow::Result<()> {
     let (node, lost) = (fault.first()?, testbed.env().monotonic());
-    process(&mut testbed.cluster, Endpoint::Node(node))?.freeze()?;
-    testbed.probes.leader_lost(led, lost)
+    testbed.node(node).freeze()?;
+    testbed.probes.leader_lost(led, lost);
+    Ok(())
 }
 
 pub(super) fn resume(testbed: &mut Testbed, fault: &mut InjectedFault) -> anyhow::Result<()> {
     let node = fault.first()?;
-    let process = process(&mut testbed.cluster, Endpoint::Node(node))?;
+    let process = testbed.node(node);
     ensure!(process.is_frozen()?, "node {node} was not paused");
     process.thaw()?;
     fault.prove(format!("node {node} was paused"));
@@ -89,7 +92,7 @@ pub(super) async fn stutter(
     let (node, env) = (fault.first()?, testbed.env());
     let times = rng.random_range(4..10);
     for _ in 0..times {
-        let process = process(&mut testbed.cluster, Endpoint::Node(node))?;
+        let process = testbed.node(node);
         process.freeze()?;
         env.sleep(Duration::from_millis(rng.random_range(100..1500)))
             .await;
@@ -108,11 +111,7 @@ pub(super) async fn ask_to_end(
     fault: &mut InjectedFault,
 ) -> anyhow::Result<()> {
     let node = fault.first()?;
-    let status = testbed.ask_to_end(Endpoint::Node(node)).await?;
-    ensure!(
-        status.success(),
-        "node {node} stopped with {status} after SIGTERM"
-    );
+    testbed.stop(node, END_TIME_MAX).await?;
     fault.prove(format!("node {node} stopped on SIGTERM"));
     Ok(())
 }
@@ -123,11 +122,7 @@ pub(super) async fn rolling_restart(
 ) -> anyhow::Result<()> {
     fault.nodes = testbed.nodes();
     for node in testbed.nodes() {
-        let status = testbed.ask_to_end(Endpoint::Node(node)).await?;
-        ensure!(
-            status.success(),
-            "node {node} stopped with {status} after SIGTERM"
-        );
+        testbed.stop(node, END_TIME_MAX).await?;
         testbed.start_again(Endpoint::Node(node))?;
         fault.over = Some(testbed.env().monotonic());
         testbed.whole_within(WHOLE_AGAIN_MAX).await;

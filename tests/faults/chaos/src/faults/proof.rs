@@ -98,47 +98,19 @@ mod tests {
     use super::*;
 
     /// Each counter, increased alone.
-    fn single_increments() -> Vec<CounterDeltas> {
-        let links = LinkCounts::default();
-        let shim = ShimCounts::default();
-        let links = [
-            LinkCounts { held: 1, ..links },
-            LinkCounts {
-                chunks_delayed: 1,
-                ..links
-            },
-            LinkCounts { resets: 1, ..links },
-            LinkCounts {
-                half_closes: 1,
-                ..links
-            },
-            // Other faults reset connections as well.
-            LinkCounts { broken: 1, ..links },
-        ];
-        let shims = [
-            ShimCounts {
-                wall_reads_off: 1,
-                ..shim
-            },
-            ShimCounts {
-                monotonic_reads_drifted: 1,
-                ..shim
-            },
-            ShimCounts {
-                syncs_delayed: 1,
-                ..shim
-            },
-            ShimCounts {
-                syncs_failed: 1,
-                ..shim
-            },
-        ];
-        let links = links.map(|links| CounterDeltas { links, shim });
-        let shims = shims.map(|shim| CounterDeltas {
-            shim,
-            ..CounterDeltas::default()
-        });
-        links.into_iter().chain(shims).collect()
+    fn single_increments() -> [CounterDeltas; 9] {
+        let mut moves = [CounterDeltas::default(); 9];
+        moves[0].links.held = 1;
+        moves[1].links.chunks_delayed = 1;
+        moves[2].links.resets = 1;
+        moves[3].links.half_closes = 1;
+        // Other faults reset connections as well.
+        moves[4].links.broken = 1;
+        moves[5].shim.wall_reads_off = 1;
+        moves[6].shim.monotonic_reads_drifted = 1;
+        moves[7].shim.syncs_delayed = 1;
+        moves[8].shim.syncs_failed = 1;
+        moves
     }
 
     #[test]

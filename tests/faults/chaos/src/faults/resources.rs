@@ -6,34 +6,23 @@ use anyhow::{Context as _, ensure};
 use rustix::process::{Pid, Resource, Rlimit, prlimit};
 
 use super::{END_BY_ITSELF_MAX, InjectedFault, proof};
-use crate::{
-    links::Endpoint,
-    testbed::{Testbed, process},
-};
+use crate::{links::Endpoint, testbed::Testbed};
 
 /// Files that a node can still open: fewer than it has connections.
 const FILES_LEFT: u64 = 2;
 
 fn pid(testbed: &mut Testbed, node: u16) -> anyhow::Result<u32> {
-    let pid = process(&mut testbed.cluster, Endpoint::Node(node))?.pid();
+    let pid = testbed.node(node).pid();
     pid.with_context(|| format!("node {node} does not run"))
 }
 
 fn limit(pid: u32, resource: Resource, soft: Option<u64>) -> anyhow::Result<()> {
     let pid = Pid::from_raw(i32::try_from(pid)?);
-    let hard = prlimit(
-        pid,
-        resource,
-        Rlimit {
-            current: soft,
-            maximum: None,
-        },
-    );
-    // Without the privilege to change the hard limit, it stays.
-    if hard.is_err() {
+    let set = |current, maximum| prlimit(pid, resource, Rlimit { current, maximum });
+    // Without the privilege to change the hard limit, that limit stays.
+    if set(soft, None).is_err() {
         let maximum = rustix::process::getrlimit(resource).maximum;
-        let current = soft.or(maximum);
-        prlimit(pid, resource, Rlimit { current, maximum })?;
+        set(soft.or(maximum), maximum)?;
     }
     Ok(())
 }
@@ -63,13 +52,13 @@ pub(super) fn no_files(testbed: &mut Testbed, fault: &mut InjectedFault) -> anyh
 pub(super) fn files_again(testbed: &mut Testbed, fault: &mut InjectedFault) -> anyhow::Result<()> {
     const FILES: u64 = 20_000;
     let node = fault.first()?;
-    let log = testbed.log_since(node, fault.log);
+    let log = testbed.node(node).log_since(fault.log);
     ensure!(
         log.contains("Too many open files") || log.contains("os error 24"),
         "node {node} did not run out of files"
     );
     fault.prove(format!("node {node} ran out of files"));
-    if testbed.cluster.node(node.into()).is_running() {
+    if testbed.node(node).is_running() {
         let pid = pid(testbed, node)?;
         return limit(pid, Resource::Nofile, Some(FILES));
     }

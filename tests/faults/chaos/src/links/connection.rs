@@ -68,7 +68,7 @@ pub(crate) async fn carry(shared: Arc<Shared>, ends: Ends, from: TcpStream, to: 
         (end, write) = &mut there => (end, write, false),
         (end, write) = &mut and_back => (end, write, true),
         _ = broken.changed() => {
-            shared.counters.broken.fetch_add(1, Ordering::Relaxed);
+            shared.counters.lock().broken += 1;
             // Fails only if both flows have ended.
             let _ended = cancel.send(true);
             let ((_, one), (_, other)) = tokio::join!(there, and_back);
@@ -96,7 +96,7 @@ pub(crate) async fn carry(shared: Arc<Shared>, ends: Ends, from: TcpStream, to: 
         Some((End::Broken, other)) => reset_halves(&write, &other),
         Some(_) => {}
         None => {
-            shared.counters.broken.fetch_add(1, Ordering::Relaxed);
+            shared.counters.lock().broken += 1;
             reset(write.as_ref());
         }
     }
@@ -127,13 +127,10 @@ async fn flow(
                 Err(_) => return End::Broken,
             };
             let quality = shared.quality(ends.from, ends.to);
-            let jitter = shared.random(|rng| quality.jitter.mul_f64(rng.random::<f64>()));
+            let jitter = quality.jitter.mul_f64(shared.random.lock().random());
             let wait = quality.delay + jitter;
             if !wait.is_zero() {
-                shared
-                    .counters
-                    .chunks_delayed
-                    .fetch_add(1, Ordering::Relaxed);
+                shared.counters.lock().chunks_delayed += 1;
             }
             last_due = last_due.max(shared.env.monotonic() + wait);
             let chunk = chunk[..count].to_vec();
@@ -157,12 +154,12 @@ async fn flow(
             match fate(shared, ends) {
                 Fate::Arrives => {}
                 Fate::HalfCloses => {
-                    shared.counters.half_closes.fetch_add(1, Ordering::Relaxed);
+                    shared.counters.lock().half_closes += 1;
                     let _closed_before = write.shutdown().await;
                     return End::HalfClosed;
                 }
                 Fate::Resets => {
-                    shared.counters.resets.fetch_add(1, Ordering::Relaxed);
+                    shared.counters.lock().resets += 1;
                     return End::Broken;
                 }
             }
@@ -207,10 +204,7 @@ async fn flow(
 
 /// Reserves an access line for this time. Returns how long it is until the end of that.
 fn behind_others(shared: &Shared, ends: Ends, time: Duration) -> Duration {
-    let (mut lines, now) = (
-        shared.busy_until.lock().expect("no holder panics"),
-        shared.env.monotonic(),
-    );
+    let (mut lines, now) = (shared.busy_until.lock(), shared.env.monotonic());
     let until = lines.entry((ends.from, ends.to)).or_default();
     *until = now.max(*until) + time;
     *until - now
@@ -228,7 +222,8 @@ fn fate(shared: &Shared, ends: Ends) -> Fate {
     if breaks == 0 {
         return Fate::Arrives;
     }
-    let (drawn, how) = shared.random(|rng| (rng.random_range(0..1000), rng.random_range(0..4)));
+    let mut rng = shared.random.lock();
+    let (drawn, how) = (rng.random_range(0..1000), rng.random_range(0..4));
     match (drawn < breaks, how) {
         (false, _) => Fate::Arrives,
         (true, 0) => Fate::HalfCloses,

@@ -5,7 +5,7 @@ use std::{
     collections::{BTreeMap, BTreeSet},
     iter, mem,
     sync::{
-        Arc, Mutex, MutexGuard, PoisonError,
+        Arc,
         atomic::{AtomicBool, Ordering},
     },
     time::Duration,
@@ -13,12 +13,11 @@ use std::{
 
 use anyhow::Context as _;
 use futures_util::future::try_join_all;
+use parking_lot::Mutex;
 use quorate_client::{Terminal, new_request_id};
 use quorate_harness::{cluster::Cluster, probe::new_holder_of_each_shard, recorder::Recorder};
 use quorate_link::{Env, TaskHandle};
 
-/// Above the numbers of all other clients.
-pub(crate) const FIRST_CLIENT: u32 = 1 << 30;
 /// Pause between two sales, which is also the shortest gap.
 const SALE_PAUSE: Duration = Duration::from_millis(500);
 const RETRY_PAUSE: Duration = Duration::from_millis(50);
@@ -50,19 +49,13 @@ struct Sales {
 }
 
 impl Sellers {
-    /// Finds a citizen in each shard, and begins to sell.
-    pub(super) async fn start(cluster: &Cluster, recorder: Arc<Recorder>) -> anyhow::Result<Self> {
-        let terminal = |client: u32| cluster.terminal(client as usize);
-        Self::start_with(cluster, recorder, FIRST_CLIENT, 1, terminal).await
-    }
-
-    /// The same with so many clients for each shard, which have consecutive numbers. A shard sells if any of them does.
-    pub(crate) async fn start_with(
+    /// Finds a citizen in each shard, and begins to sell with so many clients for each. The clients have consecutive numbers, from
+    /// which `terminal` makes their terminals. A shard sells if any of its clients does.
+    pub(crate) async fn start(
         cluster: &Cluster,
         recorder: Arc<Recorder>,
-        first_client: u32,
         clients_per_shard: usize,
-        terminal: impl Fn(u32) -> anyhow::Result<Terminal>,
+        terminal: impl Fn(usize) -> anyhow::Result<Terminal>,
     ) -> anyhow::Result<Self> {
         let mut sellers = Self {
             shared: Arc::new(Shared {
@@ -77,15 +70,13 @@ impl Sellers {
         let citizens = citizens
             .into_iter()
             .flat_map(|it| iter::repeat_n(it, clients_per_shard));
-        let logins = (first_client..)
-            .zip(citizens)
-            .map(async |(client, citizen)| {
-                let terminal = terminal(client)?;
-                terminal.log_in(ANSWER_TIME_MAX).await?;
-                anyhow::Ok((client, terminal, citizen))
-            });
-        for (client, terminal, (shard, citizen)) in try_join_all(logins).await? {
-            let sell = sell(sellers.shared.clone(), shard, client, terminal, citizen);
+        let logins = citizens.enumerate().map(async |(client, citizen)| {
+            let terminal = terminal(client)?;
+            terminal.log_in(ANSWER_TIME_MAX).await?;
+            anyhow::Ok((terminal, citizen))
+        });
+        for (terminal, (shard, citizen)) in try_join_all(logins).await? {
+            let sell = sell(sellers.shared.clone(), shard, terminal, citizen);
             let task = cluster.env.spawn("seller", Box::pin(sell));
             sellers.tasks.push(task);
         }
@@ -94,21 +85,21 @@ impl Sellers {
 
     /// Of these shards, those that have answered no sale that was requested since this monotonic time.
     pub(crate) fn idle_since(&self, since: Duration, among: &BTreeSet<u32>) -> Vec<u32> {
-        let shards = self.shared.shards();
+        let shards = self.shared.shards.lock();
         let has_sold = |shard: &u32| shards.get(shard).is_some_and(|it| it.has_sold_since(since));
         among.iter().copied().filter(|it| !has_sold(it)).collect()
     }
 
     /// The longest gap of these shards, and whose it is.
     pub(super) fn longest_gap(&self, among: &BTreeSet<u32>) -> Option<(Duration, u32)> {
-        let shards = self.shared.shards();
+        let shards = self.shared.shards.lock();
         let gap = |shard: &u32| Some((shards.get(shard)?.longest_gap, *shard));
         among.iter().filter_map(gap).max()
     }
 
     /// The longest gap of any shard since the last call, including gaps that still last, and whose it is.
     pub(crate) fn take_longest_gap(&self) -> Option<(Duration, u32)> {
-        let mut shards = self.shared.shards();
+        let mut shards = self.shared.shards.lock();
         let now = self.shared.env.monotonic();
         let gaps = shards
             .iter_mut()
@@ -135,22 +126,16 @@ impl Drop for Sellers {
 }
 
 /// Once the citizen's ration is used up, denials count as well: they take the same path through the log.
-async fn sell(shared: Arc<Shared>, shard: u32, client: u32, terminal: Terminal, citizen: u64) {
+async fn sell(shared: Arc<Shared>, shard: u32, terminal: Terminal, citizen: u64) {
     let (env, recorder) = (&shared.env, &shared.recorder);
     while !shared.stop.load(Ordering::Relaxed) {
         let (request, requested) = (new_request_id(env), env.monotonic());
-        while !recorder.sell(client, &terminal, citizen, request).await {
+        while !recorder.sell(&terminal, citizen, request).await {
             env.sleep(RETRY_PAUSE).await;
         }
         let answered = env.monotonic();
-        (shared.shards().entry(shard).or_default()).note(requested, answered);
+        (shared.shards.lock().entry(shard).or_default()).note(requested, answered);
         env.sleep(SALE_PAUSE).await;
-    }
-}
-
-impl Shared {
-    fn shards(&self) -> MutexGuard<'_, BTreeMap<u32, Sales>> {
-        self.shards.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use quorate_harness::checker::Report as CheckResult;
+use quorate_harness::{checker::Report as CheckResult, targets::Targets};
 use serde::{Deserialize, Serialize};
 
 use super::{spread::Spread, zones::LastingReport};
@@ -14,9 +14,9 @@ use crate::{
 /// After the death of its leader, a shard grants again within this time, in 99 of 100 cases.
 pub const SILENCE_MS_P99_MAX: u64 = 2_000;
 /// Goodput recovers within this time after the end of any fault.
-pub const RECOVERY_MS_MAX: u64 = 5_000;
+const RECOVERY_MS_MAX: u64 = 5_000;
 /// While a leader is down, clients of other shards keep at least this share of their rate, in percent.
-pub const OTHERS_KEPT_PERCENT_MIN: u64 = 80;
+const OTHERS_KEPT_PERCENT_MIN: u64 = 80;
 /// A shard with a live majority sells again within this time.
 pub const GAP_MS_MAX: u64 = 5_000;
 /// A run of this length should have seen everything that the workload does.
@@ -26,7 +26,6 @@ const LONG_RUN_SECONDS: u64 = 300;
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct RunReport {
     /// Where its cluster ran.
-    #[serde(default)]
     pub profile: Profile,
     /// The seed of the schedule.
     pub seed: u64,
@@ -38,11 +37,9 @@ pub struct RunReport {
     pub commit: String,
     /// Processors and memory.
     pub machine: String,
-    /// Number of nodes; 0 if it is not known.
-    #[serde(default)]
+    /// Number of nodes.
     pub nodes: u16,
     /// The ration program, as it was named; `None`: the cluster's own.
-    #[serde(default)]
     pub scheme: Option<String>,
     /// Number of clients of the workload.
     pub clients: u32,
@@ -51,13 +48,11 @@ pub struct RunReport {
     /// Sales made before the first fault.
     pub fill: u64,
     /// The requested kinds.
-    #[serde(with = "names")]
     pub asked: Vec<Kind>,
     /// The requested events, and how often each has happened.
-    #[serde(default)]
     pub events: BTreeMap<Event, usize>,
     /// Kinds that were not possible on this machine, and why.
-    pub missing: BTreeMap<String, String>,
+    pub missing: BTreeMap<Kind, String>,
     /// Calls that were checked, each attempt counted.
     pub calls: usize,
     /// Operations: answered reads, and requests with all their attempts.
@@ -73,7 +68,6 @@ pub struct RunReport {
     /// Repeated answers to requests that were sent again.
     pub repeated: u64,
     /// Accepted grants and changes of the register, by the name of their call in a history.
-    #[serde(default)]
     pub changes: BTreeMap<String, u64>,
     /// Power cuts of a single node.
     pub power_cuts: usize,
@@ -106,7 +100,6 @@ pub struct Counts {
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
 pub struct StepReport {
     /// One kind, or two.
-    #[serde(with = "names")]
     pub kinds: Vec<Kind>,
     /// Answers a second before the fault.
     pub before_per_second: f64,
@@ -132,10 +125,9 @@ pub struct StepReport {
     /// was lost.
     pub others_kept_percent: Option<u64>,
     /// The progress of the shards that kept a majority.
-    #[serde(default)]
     pub progress: ProgressReport,
     /// The measurements of a step in zones, which has none of goodput and silences.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
+    #[serde(skip_serializing_if = "Option::is_none")]
     pub lasting: Option<LastingReport>,
     /// Proof that the faults had an effect.
     pub proof: Vec<String>,
@@ -202,12 +194,11 @@ impl StepReport {
     }
 
     fn names(&self) -> String {
-        let names: Vec<&str> = self.kinds.iter().map(|kind| kind.name()).collect();
-        names.join(" + ")
+        Vec::from_iter(self.kinds.iter().map(Kind::to_string)).join(" + ")
     }
 
     /// Whether its only fault ends a leader, on loopback.
-    pub(super) fn kills_a_leader_alone(&self) -> bool {
+    fn kills_a_leader_alone(&self) -> bool {
         self.lasting.is_none() && matches!(self.kinds[..], [kind] if kind.leader_dies())
     }
 
@@ -244,7 +235,9 @@ impl RunReport {
             cut_short: sum(|step| step.cut_short_ms.len()),
             not_measured: sum(|step| step.not_measured),
         };
-        self.missed = self.bars_missed();
+        let mut limits = Targets::default();
+        add_limits(&Vec::from_iter(&self.steps), &mut limits);
+        self.missed = limits.unmet();
         self.lacked = self.not_exercised();
         let never = self.events.iter().filter(|(_, count)| **count == 0);
         let never = never.map(|(event, _)| format!("there were no {}", event.counted()));
@@ -278,51 +271,9 @@ impl RunReport {
 
     /// The requested kinds that did not come up.
     #[must_use]
-    pub fn never(&self) -> Vec<&'static str> {
-        let came_up = |kind: &Kind| self.steps.iter().any(|step| step.kinds.contains(kind));
-        let never = self.asked.iter().filter(|kind| !came_up(kind));
-        never.map(|kind| kind.name()).collect()
-    }
-
-    fn bars_missed(&self) -> Vec<String> {
-        let mut missed = Vec::new();
-        let deaths: Vec<&StepReport> = self
-            .steps
-            .iter()
-            .filter(|step| step.kills_a_leader_alone())
-            .collect();
-        let known = deaths.iter().flat_map(|step| step.known_silences());
-        let silence = Spread::of(known.collect());
-        if silence.p99 > SILENCE_MS_P99_MAX {
-            missed.push(format!(
-                "after the death of a leader, 99 % of {} shards grant again after {} ms; the limit is {SILENCE_MS_P99_MAX}",
-                silence.count, silence.p99
-            ));
-        }
-        if silence.count == 0 && !deaths.is_empty() {
-            missed.push(format!(
-                "leaders died in {} steps, but no time to the next grant was measured",
-                deaths.len()
-            ));
-        }
-        for step in &self.steps {
-            if step.recovery_ms > RECOVERY_MS_MAX {
-                missed.push(format!(
-                    "after {}, goodput recovered only after {} ms; the limit is {RECOVERY_MS_MAX}",
-                    step.names(),
-                    step.recovery_ms
-                ));
-            }
-            if let Some(kept) = step.others_kept_percent
-                && kept < OTHERS_KEPT_PERCENT_MIN
-            {
-                missed.push(format!(
-                    "during {}, clients of other shards kept {kept} % of their rate in the worst second; the limit is {OTHERS_KEPT_PERCENT_MIN}",
-                    step.names()
-                ));
-            }
-        }
-        missed
+    pub fn never(&self) -> Vec<String> {
+        let never = self.asked.iter().filter(|kind| self.injected(**kind) == 0);
+        never.map(Kind::to_string).collect()
     }
 
     /// A long run without lost or repeated answers has not tested what it should.
@@ -351,20 +302,43 @@ impl RunReport {
     }
 }
 
-/// Serialises kinds by their names.
-mod names {
-    use serde::{Deserialize as _, Deserializer, Serializer, de::Error as _};
-
-    use super::Kind;
-
-    pub(super) fn serialize<S: Serializer>(kinds: &[Kind], to: S) -> Result<S::Ok, S::Error> {
-        to.collect_seq(kinds.iter().map(|kind| kind.name()))
+/// Adds the time limits that these steps must meet. A limit is left out if no step has had a fault to which it applies.
+pub(super) fn add_limits(steps: &[&StepReport], targets: &mut Targets) {
+    let mut deaths = steps
+        .iter()
+        .filter(|step| step.kills_a_leader_alone())
+        .peekable();
+    if deaths.peek().is_some() {
+        let silence = Spread::of(deaths.flat_map(|step| step.known_silences()).collect());
+        targets.add(
+            &format!(
+                "a shard grants again within {SILENCE_MS_P99_MAX} ms of its leader's death (p99)"
+            ),
+            &format!("{} ms, of {} measured shards", silence.p99, silence.count),
+            silence.count > 0 && silence.p99 <= SILENCE_MS_P99_MAX,
+        );
     }
-
-    pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<Kind>, D::Error> {
-        let names = Vec::<String>::deserialize(from)?;
-        let kinds = names.iter().map(|name| name.parse());
-        kinds.collect::<Result<_, _>>().map_err(D::Error::custom)
+    if let Some(slowest) = steps.iter().max_by_key(|step| step.recovery_ms) {
+        let slow = steps
+            .iter()
+            .filter(|step| step.recovery_ms > RECOVERY_MS_MAX)
+            .count();
+        let (all, longest, kinds) = (steps.len(), slowest.recovery_ms, slowest.names());
+        targets.add(
+            &format!("goodput recovers within {RECOVERY_MS_MAX} ms"),
+            &format!("later in {slow} of {all} steps, at most {longest} ms after {kinds}"),
+            slow == 0,
+        );
+    }
+    let kept = steps
+        .iter()
+        .filter_map(|step| Some((step.others_kept_percent?, step.names())));
+    if let Some((kept, kinds)) = kept.min() {
+        targets.add(
+            &format!("other shards keep {OTHERS_KEPT_PERCENT_MIN} % of their rate"),
+            &format!("at least {kept} %, during {kinds}"),
+            kept >= OTHERS_KEPT_PERCENT_MIN,
+        );
     }
 }
 

@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::{Report, RunReport, counted};
 use crate::{
-    kind::Kind,
+    kind::{Kind, Profile},
     zones::{GAP_BASE, GAP_EXCHANGES_MAX},
 };
 
@@ -178,7 +178,7 @@ pub fn zones_table(runs: &[RunReport]) -> String {
     let mut table = "| kind | steps | green | alone | with a kill | with a restart | healing | limit | at a terminal | followers caught up after |\n\
                      |---|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n"
         .to_owned();
-    for kind in Kind::IN_ZONES {
+    for kind in Profile::Zones.kinds() {
         let of_kind = steps(runs).filter(|(kinds, _)| kinds.contains(&kind));
         let steps: Vec<&LastingReport> = of_kind.map(|(_, step)| step).collect();
         if steps.is_empty() {
@@ -208,8 +208,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
 
     use super::*;
-    use crate::kind::Lasting;
-    use crate::{kind::Profile, report::StepReport};
+    use crate::{kind::Lasting, report::StepReport};
 
     fn step(kind: Kind, stop: Stop, gap_ms: u64) -> StepReport {
         let what = (Invariant::GreenIsSafe, "shard 1 sold nothing".to_owned());

@@ -315,7 +315,7 @@ mod tests {
     #[test]
     fn every_fault_leaves_a_majority_and_the_test_untouched() {
         let mut rng = StdRng::seed_from_u64(1);
-        for kind in Kind::IN_ZONES.repeat(50) {
+        for kind in crate::kind::Profile::Zones.kinds().repeat(50) {
             let condition = Condition::draw(kind, false, &mut rng).unwrap();
             assert!(
                 (1..=ZONES).any(|node| condition.can_spare(node)),

@@ -23,14 +23,11 @@ use super::{
 };
 use crate::{
     links::Endpoint,
-    progress::{
-        holds_within,
-        sellers::{FIRST_CLIENT, Sellers},
-    },
+    progress::sellers::Sellers,
     replicas::Replicas,
     report::{Invariant, LastingReport, Stop},
     run::millis,
-    testbed::process,
+    testbed::holds_within,
 };
 
 /// A fault lasts this long before the status must know of it. The cluster gives up on a silent node after ten seconds.
@@ -43,8 +40,6 @@ const STATUS_TIME_MAX: Duration = Duration::from_secs(10);
 const STATUS_PAUSE: Duration = Duration::from_secs(1);
 /// An import of so many rows fills packets.
 const FILLING_ROWS: u64 = 2_000;
-/// Above the numbers of the sellers that stay at one gateway.
-const FIRST_ROAMING_CLIENT: u32 = FIRST_CLIENT + (1 << 20);
 
 /// What a step does.
 #[derive(Clone, Copy, Debug)]
@@ -84,13 +79,12 @@ impl<'a> Step<'a> {
         let cluster = &deployment.testbed.cluster;
         let shards = Replicas::of(&cluster.await_whole().await?).data_shards();
         let per_shard = usize::from(ZONES);
-        let staying =
-            |client| cluster.terminal_through(client as usize, &[client as usize % per_shard]);
+        let staying = |client: usize| cluster.terminal_through(client, &[client % per_shard]);
         let all = Gateways::all_from(plan.condition.zone().unwrap_or(1)).indexes();
-        let roaming = |client| cluster.terminal_through(client as usize, &all);
+        let roaming = |client| cluster.terminal_through(client, &all);
         let (sellers, roaming) = try_join(
-            Sellers::start_with(cluster, recorder.clone(), FIRST_CLIENT, per_shard, staying),
-            Sellers::start_with(cluster, recorder, FIRST_ROAMING_CLIENT, 1, roaming),
+            Sellers::start(cluster, recorder.clone(), per_shard, staying),
+            Sellers::start(cluster, recorder, 1, roaming),
         )
         .await?;
         let all_sell = async || {
@@ -282,14 +276,7 @@ impl<'a> Step<'a> {
             testbed.kill(Endpoint::Node(node))?;
             return Ok(format!("the kill of node {node}"));
         }
-        let env = testbed.env();
-        let process = process(&mut testbed.cluster, Endpoint::Node(node))?;
-        process.ask_to_end()?;
-        let status = process.ended(&env, END_TIME_MAX).await?;
-        ensure!(
-            status.success(),
-            "node {node} stopped with {status} after SIGTERM"
-        );
+        testbed.stop(node, END_TIME_MAX).await?;
         Ok(format!("the orderly stop of node {node}"))
     }
 

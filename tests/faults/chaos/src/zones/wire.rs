@@ -5,10 +5,11 @@ use std::{
     fs::File,
     io::{Read as _, Write as _},
     net::Ipv4Addr,
-    sync::{Arc, Mutex, MutexGuard, PoisonError},
+    sync::Arc,
     time::Duration,
 };
 
+use parking_lot::Mutex;
 use quorate_link::{Env, TaskHandle};
 use tokio::{
     io::{Interest, unix::AsyncFd},
@@ -76,7 +77,7 @@ impl Wire {
 
     /// See [`Lines::set`].
     pub(super) fn set(&self, condition: Condition) -> PacketCounts {
-        self.shared.state().lines.set(condition)
+        self.shared.state.lock().lines.set(condition)
     }
 }
 
@@ -101,7 +102,7 @@ impl Shared {
         let Some(to) = receiver(packet) else {
             return;
         };
-        let mut state = self.state();
+        let mut state = self.state.lock();
         let now = self.env.monotonic();
         if let Some(arrival) = state.lines.carry(from, to, packet.len(), now) {
             state.packets += 1;
@@ -115,7 +116,8 @@ impl Shared {
     async fn deliver(self: Arc<Self>) {
         loop {
             let next = self
-                .state()
+                .state
+                .lock()
                 .under_way
                 .first_key_value()
                 .map(|((at, _), _)| *at);
@@ -130,15 +132,11 @@ impl Shared {
     }
 
     fn deliver_first(&self) {
-        let first = self.state().under_way.pop_first();
+        let first = self.state.lock().under_way.pop_first();
         if let Some((_, (to, packet))) = first {
             // A host that has no room for a packet loses it.
             let _lost = self.devices[&to].get_ref().write(&packet);
         }
-    }
-
-    fn state(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -6,13 +6,13 @@ use quorate_core::{
     codec::{self, Stored},
     keys,
     ledger::{
-        CitizenRecord, RevokedKey, ShardFacts, SiteSessions, StockJournal, UnconfirmedSlip,
+        CitizenRecord, RevokedKey, ShardMeta, SiteSessions, StockJournal, UnconfirmedSlip,
         Watermark,
     },
 };
 use quorate_proto::{
     cluster::{ClusterView, SystemCommand, SystemOutcome},
-    command::{Batch, DeliverStock, GatewayCommand},
+    command::{Batch, CommandBody, DeliverStock},
     counts::{DayCounts, ShadowCounts, ShardSummary, SoldUnits, StockAudit},
     encoding,
     ids::ProgramId,
@@ -67,7 +67,7 @@ const STORED: [Value; 19] = [
         &["outbox-sold", "outbox-voided"],
         stored::<OutboxRow>,
     ),
-    ("core-facts", &["facts"], stored::<ShardFacts>),
+    ("core-facts", &["facts"], stored::<ShardMeta>),
     (
         "core-program",
         &["program", "program-with-everything"],
@@ -106,7 +106,7 @@ const STORED: [Value; 19] = [
 
 /// Values in messages between gateways and nodes.
 const SENT: [Value; 9] = [
-    ("sent-command", &["command"], sent::<GatewayCommand>),
+    ("sent-command", &["command"], sent::<CommandBody>),
     ("sent-outcome", &["outcome"], sent::<Outcome>),
     ("sent-query", &["query"], sent::<Query>),
     ("sent-answer", &["answer"], sent::<Answer>),

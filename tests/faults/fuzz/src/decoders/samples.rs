@@ -34,7 +34,14 @@ fn text(text: &str) -> Vec<u8> {
 
 /// Short histories, because each is checked completely.
 pub(super) fn histories() -> Vec<Vec<u8>> {
-    [12, 40]
-        .map(|calls| generate::generate(&Options::new(calls as u64, calls)).to_text())
-        .to_vec()
+    let generated = [12, 40].map(|calls| {
+        let (history, mut text) = (
+            generate::generate(&Options::new(calls as u64, calls)),
+            Vec::new(),
+        );
+        history.write(&mut text).expect("a vector takes any text");
+        text
+    });
+    let first_format = text(include_str!("../../../../check/tests/first-format.jsonl"));
+    generated.into_iter().chain([first_format]).collect()
 }

@@ -26,7 +26,7 @@ impl Cluster {
             return;
         }
         let env = self.parts.tasks.env(process);
-        self.parts.network.up(process, env.clone(), None);
+        self.parts.network.up(process, env.clone());
         let dial = GatewayDial {
             network: self.parts.network.clone(),
             here: process,

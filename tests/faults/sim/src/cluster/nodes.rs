@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate_core::keys;
 use quorate_core::version::SUPPORTED;
-use quorate_node::seams::{AddressBook, Calls, NodeParts, RunningNode};
+use quorate_node::seams::{NodeParts, RunningNode};
 use quorate_node::{ClusterConfig, InitialNode, Purpose};
 use quorate_proto::ids::{ClusterVersion, NodeId, ShardId};
 use quorate_proto::placement::PlacementGoal;
@@ -17,7 +17,7 @@ use crate::coverage::Event;
 use crate::disk::{Crash, SimDisk};
 use crate::invariants::NodeRun;
 use crate::net::ProcessId;
-use crate::net::address::{address, node_of};
+use crate::net::address::{address, address_book, node_of};
 use crate::net::peers::NodeCalls;
 use crate::plan::zone_name;
 use crate::prng::mix;
@@ -89,7 +89,7 @@ impl Cluster {
             (run, parts)
         };
         let env = parts.env.clone();
-        self.parts.network.up(process, env.clone(), None);
+        self.parts.network.up(process, env.clone());
         self.parts
             .log
             .write(format_args!("start: node {process} disk {}", run.disk));
@@ -143,23 +143,16 @@ impl Cluster {
         let redone = shards.filter(|shard| disk_here.has_log(&keys::raft::installing(*shard)));
         let redone = redone.count() as u64;
         self.parts.coverage.event(Event::InstallRedone, redone);
-        let addresses = self
-            .plan()
-            .node_ids()
-            .map(|process| (NodeId::new(process), address(process)));
-        let addresses = AddressBook::new(addresses);
-        let mut engine = disk_here.open(env.clone());
-        let mut calls: Arc<dyn Calls> = Arc::new(NodeCalls {
+        let addresses = address_book(self.plan().node_ids());
+        let engine = disk_here.open_with_bug(env.clone(), self.parts.bug);
+        let calls = Arc::new(NodeCalls {
             network: self.parts.network.clone(),
             here: process,
             addresses: addresses.clone(),
             observer: Arc::new(self.parts.invariants.clone()),
             coverage: self.parts.coverage.clone(),
+            bug: self.parts.bug,
         });
-        if let Some(bug) = self.parts.bug {
-            engine = bug.in_engine(engine);
-            calls = bug.in_calls(calls);
-        }
         NodeParts {
             cluster,
             node,
@@ -325,12 +318,7 @@ impl Cluster {
 
     /// Removes every node and gateway. Nodes and the network refer to each other, so they would never be freed.
     pub fn end(&self) {
-        let runs: Vec<NodeRun> = {
-            let state = self.lock();
-            let up = state.nodes.values().filter_map(|node| node.up.as_ref());
-            up.map(|up| up.run).collect()
-        };
-        for run in runs {
+        for run in self.runs() {
             self.remove(run, StopKind::PowerCut);
         }
         for process in self.plan().node_ids() {
@@ -339,6 +327,16 @@ impl Cluster {
         for process in self.plan().gateway_ids() {
             self.kill_gateway(process);
         }
+    }
+
+    /// Those of the nodes that are starting or running.
+    pub(super) fn runs(&self) -> Vec<NodeRun> {
+        let state = self.lock();
+        state
+            .nodes
+            .values()
+            .filter_map(|node| Some(node.up.as_ref()?.run))
+            .collect()
     }
 
     fn crash_disk(&self, process: ProcessId, how: Crash) {

@@ -5,7 +5,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use futures_util::StreamExt as _;
-use quorate_check::facts::Totals;
+use quorate_check::history::Totals;
 use quorate_link::TaskHandle;
 use quorate_node::seams::{ObservedEntry, ObservedReplica, RunningNode};
 use quorate_proto::cluster::ClusterView;
@@ -211,11 +211,7 @@ impl Cluster {
     /// Passes the state of every replica to the invariants. Returns the cluster's totals.
     pub fn observe_states(&self) -> Totals {
         let mut totals = BTreeMap::new();
-        let runs: Vec<NodeRun> = {
-            let state = self.lock();
-            let up = state.nodes.values().filter_map(|node| node.up.as_ref());
-            up.map(|up| up.run).collect()
-        };
+        let runs = self.runs();
         for (process, node) in self.running() {
             let Some(run) = runs.iter().find(|run| run.node == process) else {
                 continue;

@@ -3,13 +3,10 @@
 use std::collections::BTreeMap;
 
 use quorate_proto::cluster::{ClusterView, ShardInfo};
-use quorate_proto::ids::{ClusterVersion, NodeId};
+use quorate_proto::ids::NodeId;
 
 /// What a shard lacks of the placement goal although the nodes could give it; `None`: nothing. All nodes must answer.
 pub(super) fn missed_goal(view: &ClusterView) -> Option<String> {
-    if view.cluster_version < ClusterVersion::EIGHTH {
-        return None;
-    }
     let usable = view
         .nodes
         .iter()

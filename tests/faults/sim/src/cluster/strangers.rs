@@ -103,7 +103,7 @@ impl Cluster {
             .log
             .write(format_args!("start: stranger {process}"));
         self.parts.invariants.set_stranger(process, true);
-        network.up(process, env.clone(), None);
+        network.up(process, env.clone());
         let (sender, failure) = oneshot::channel();
         env.spawn("start", async move {
             let why = match RunningNode::start(parts).await {

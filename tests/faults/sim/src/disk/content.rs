@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
 
+use quorate_core::keys::raft::{LogKind, parse};
 use quorate_node::seams::{DiskSpace, Family, KeyRange, Row, RowOp, StorageError};
 
 use super::damaged::Damaged;
@@ -204,19 +205,21 @@ impl DiskContent {
     }
 
     pub(super) fn damage(&mut self, choice: u64) -> Option<(Family, Vec<u8>)> {
-        let rows = self.log.rows.len() + self.state.rows.len();
-        let place = usize::try_from(choice)
-            .unwrap_or(usize::MAX)
-            .checked_rem(rows)?;
-        let (family, key) = match self.log.rows.keys().nth(place) {
-            Some(key) => (Family::Log, key.clone()),
-            None => {
-                let place = place - self.log.rows.len();
-                (Family::State, self.state.rows.keys().nth(place)?.clone())
-            }
-        };
-        self.damaged.insert(family, &key);
-        Some((family, key))
+        let log = self.log.rows.keys().map(|key| (Family::Log, key));
+        let state = self.state.rows.keys().map(|key| (Family::State, key));
+        let mut rows = Vec::from_iter(log.chain(state));
+        // Damage to the last entry of a log leaves no gap, so it is the easiest to overlook. Half of all choices aim at one.
+        let ends = BTreeMap::from_iter(self.log.rows.keys().filter_map(|key| match parse(key)? {
+            (shard, LogKind::Entry(_)) => Some((shard, (Family::Log, key))),
+            _ => None,
+        }));
+        if choice > u64::MAX / 2 && !ends.is_empty() {
+            rows = ends.into_values().collect();
+        }
+        let place = choice.checked_rem(rows.len() as u64)?;
+        let (family, key) = rows[usize::try_from(place).ok()?];
+        self.damaged.insert(family, key);
+        Some((family, key.clone()))
     }
 
     pub(super) fn family(&self, family: Family) -> &Rows {

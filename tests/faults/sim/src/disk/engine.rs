@@ -15,26 +15,20 @@ use quorate_node::seams::{
 use super::Latency;
 use super::content::{DiskContent, Rows};
 use super::damaged::Damaged;
+use crate::bug::Bug;
 
 /// How often an operation looks whether its disk still hangs.
 const HANG_POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Opened by [`SimDisk::open`](super::SimDisk::open).
 pub(super) struct SimEngine {
-    content: Arc<Mutex<DiskContent>>,
-    generation: u64,
-    env: Env,
+    pub(super) content: Arc<Mutex<DiskContent>>,
+    pub(super) generation: u64,
+    pub(super) env: Env,
+    pub(super) bug: Option<Bug>,
 }
 
 impl SimEngine {
-    pub(super) fn new(content: Arc<Mutex<DiskContent>>, generation: u64, env: Env) -> Self {
-        Self {
-            content,
-            generation,
-            env,
-        }
-    }
-
     /// The disk, unless it was closed or opened again.
     fn disk(&self, action: &'static str) -> Result<MutexGuard<'_, DiskContent>, StorageError> {
         let content = self.content.lock();
@@ -90,7 +84,7 @@ impl Engine for SimEngine {
     ) -> Result<(), StorageError> {
         // Row by row, because the visitor may read too.
         let mut next = first.to_vec();
-        loop {
+        let mut scan = || loop {
             let row = {
                 let disk = self.disk("scanning rows")?;
                 rows_between(disk.family(family), family, &disk.damaged, &next, end)
@@ -103,6 +97,10 @@ impl Engine for SimEngine {
             visit(&key, &value)?;
             next = key;
             next.push(0);
+        };
+        match scan() {
+            Err(_) if (self.bug, family) == (Some(Bug::TruncatedLog), Family::Log) => Ok(()),
+            scanned => scanned,
         }
     }
 
@@ -118,8 +116,13 @@ impl Engine for SimEngine {
         Ok(row.map(|(key, _)| key))
     }
 
-    fn write_log(&self, rows: Vec<RowOp>, sync: bool) -> BoxFuture<'_, Result<(), StorageError>> {
+    fn write_log(
+        &self,
+        mut rows: Vec<RowOp>,
+        sync: bool,
+    ) -> BoxFuture<'_, Result<(), StorageError>> {
         const ACTION: &str = "writing the log";
+        let sync = self.bug.is_none_or(|bug| bug.spoil(&mut rows)) && sync;
         async move {
             let count = rows.len();
             let batch = self.disk(ACTION)?.write_log(rows)?;
@@ -143,6 +146,9 @@ impl Engine for SimEngine {
 
     fn flush_state(&self) -> BoxFuture<'_, Result<(), StorageError>> {
         async move {
+            if self.bug == Some(Bug::MissingFlush) {
+                return Ok(());
+            }
             let batch = self.disk("flushing the state")?.state_written();
             self.flush_through(batch).await
         }

@@ -28,27 +28,18 @@ impl Bench {
         }
     }
 
-    /// Runs a future to completion.
-    fn run<T: Send + 'static>(&mut self, work: impl Future<Output = T> + Send + 'static) -> T {
-        let done = Arc::new(Mutex::new(None));
-        let result = Arc::clone(&done);
-        self.env.spawn(
-            "work",
-            work.map(move |output| {
-                *result.lock() = Some(output);
-            }),
-        );
-        while done.lock().is_none() {
-            assert!(self.executor.step().unwrap(), "the work ends");
-        }
-        let output = done.lock().take();
-        output.unwrap()
+    /// Opens the disk, and uses its engine until the work is done.
+    fn run<F>(&mut self, work: impl FnOnce(Arc<dyn Engine>) -> F) -> Result<(), StorageError>
+    where
+        F: Future<Output = Result<(), StorageError>> + Send + 'static,
+    {
+        self.executor
+            .block_on(1, work(self.disk.open(self.env.clone())))
     }
 
     fn write_log(&mut self, numbers: &[u8], sync: bool) -> Result<(), StorageError> {
-        let engine = self.disk.open(self.env.clone());
         let numbers = numbers.to_vec();
-        self.run(async move {
+        self.run(|engine| async move {
             for number in numbers {
                 let row = RowOp::Put(vec![number], vec![number]);
                 engine.write_log(vec![row], sync).await?;
@@ -102,9 +93,8 @@ fn a_kill_loses_unflushed_state_but_no_log() {
     for seed in 0..200 {
         let mut bench = Bench::new(seed);
         bench.write_log(&[1, 2], false).unwrap();
-        let engine = bench.disk.open(bench.env.clone());
         bench
-            .run(async move {
+            .run(|engine| async move {
                 engine.write_state(state(1))?;
                 engine.flush_state().await?;
                 engine.write_state(state(2))?;
@@ -147,9 +137,8 @@ fn a_power_cut_after_a_kill_loses_the_log_until_the_disk_is_opened() {
 fn a_snapshot_that_replaces_nothing_needs_no_flush() {
     for (first, flushed) in [(1, true), (5, false)] {
         let mut bench = Bench::new(1);
-        let engine = bench.disk.open(bench.env.clone());
         bench
-            .run(async move {
+            .run(|engine| async move {
                 engine.write_state(state(1))?;
                 engine.write_table("t", &[(vec![7], vec![7])]).await?;
                 engine.write_state(state(2))?;
@@ -200,9 +189,8 @@ fn overlapping_faults_end_separately() {
 fn a_flush_covers_earlier_writes_only() {
     for seed in 0..100 {
         let mut bench = Bench::new(seed);
-        let engine = bench.disk.open(bench.env.clone());
         bench
-            .run(async move {
+            .run(|engine| async move {
                 engine.write_state(state(1))?;
                 let flush = engine.flush_state();
                 let mut flush = std::pin::pin!(flush);
@@ -257,8 +245,8 @@ fn an_unfinished_table_is_missing_or_torn() {
         bench.executor.run_for(Duration::from_micros(30)).unwrap();
         torn += bench.disk.crash(Crash::Power).tables_torn;
         assert!(engine.get(Family::State, &[1]).is_err(), "closed");
-        let engine = bench.disk.open(bench.env.clone());
-        let taken = bench.run(async move { engine.replace_state(&[], &["t".to_owned()]).await });
+        let taken =
+            bench.run(|engine| async move { engine.replace_state(&[], &["t".to_owned()]).await });
         let detail = taken.unwrap_err().detail;
         assert!(
             detail.contains("torn") || detail.contains("missing"),

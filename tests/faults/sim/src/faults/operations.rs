@@ -10,6 +10,16 @@ use crate::net::ProcessId;
 use crate::plan::{PlannedFault, zone_name};
 use crate::prng::Prng;
 
+/// The change with which an operator starts an operation.
+#[must_use]
+pub fn start_of(kind: OperationKind) -> SettingChange {
+    SettingChange::StartOperation {
+        kind,
+        operator: "operator".to_owned(),
+        dry_run: false,
+    }
+}
+
 impl FaultInjector {
     /// Starts an operation. At the end of the fault, it is cancelled in half of the cases. Returns whether the cluster has
     /// accepted it.
@@ -18,15 +28,10 @@ impl FaultInjector {
         let Some(kind) = self.operation(victim, fault.kind, &mut prng) else {
             return false;
         };
-        let start = |kind| SettingChange::StartOperation {
-            kind,
-            operator: "operator".to_owned(),
-            dry_run: false,
-        };
         self.log.write(format_args!("operation: {kind}"));
         if !self
             .cluster
-            .change_setting(fault.choice, &start(kind))
+            .change_setting(fault.choice, &start_of(kind))
             .await
         {
             return false;
@@ -36,7 +41,7 @@ impl FaultInjector {
             let end = match kind {
                 // Otherwise, fewer and fewer nodes could have replicas.
                 OperationKind::DrainNode { node } => {
-                    Some(start(OperationKind::ReturnNode { node }))
+                    Some(start_of(OperationKind::ReturnNode { node }))
                 }
                 _ => {
                     let operations = self.cluster.operations();

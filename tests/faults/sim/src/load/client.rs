@@ -1,15 +1,16 @@
-//! One test client: chooses and makes calls, and remembers their answers. When it stops, it passes requests without an
+//! One test client of `mask`: chooses and makes calls, and remembers their answers. When it stops, it passes requests without an
 //! answer to the load.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_check::history::{Call, Reply};
+use quorate_check::history::{Call, Decimal, Outcome, Reply};
 use quorate_proto::ids::RequestId;
+use quorate_workload::Request;
 
-use super::{Load, LoadKind, Open, is_answered};
+use super::{Load, LoadKind, request_of};
 use crate::plan::CITIZENS;
-use crate::point_of_sale::request_id;
+use crate::point_of_sale::{masks, request_id};
 use crate::prng::Prng;
 
 /// Quantities are this many powers of two, so that a balance shows which sales it contains.
@@ -25,8 +26,8 @@ pub(super) struct Client {
     prng: Prng,
     /// Granted sales that it has not undone.
     sold: Vec<(u64, RequestId)>,
-    answered: Vec<(u64, Call)>,
-    open: Vec<(u64, Call)>,
+    answered: Vec<Request>,
+    open: Vec<Request>,
     calls: u64,
 }
 
@@ -45,134 +46,129 @@ impl Client {
     }
 
     pub(super) async fn run(mut self) {
-        while !self.load.lock().stopped {
-            let (kind, citizen, call) = self.next();
-            match call {
-                Some(call) => self.call(kind, citizen, call).await,
-                None => self.other(kind).await,
+        while !self.load.state.lock().stopped {
+            match self.next() {
+                (kind, Some(request)) => self.call(kind, request).await,
+                (kind, None) => self.other(kind).await,
             }
             let pause_max = self.load.plan.load.pause_max;
             let pause = self.prng.duration(Duration::ZERO, pause_max);
             self.load.env.sleep(pause).await;
         }
-        let client = self.number;
-        let left = self.open.into_iter().map(|(citizen, call)| Open {
-            client,
-            citizen,
-            call,
-        });
-        let mut state = self.load.lock();
+        let left = self.open.into_iter().map(|request| vec![request]);
+        let mut state = self.load.state.lock();
         state.open.extend(left);
         state.running -= 1;
     }
 
-    fn next(&mut self) -> (LoadKind, u64, Option<Call>) {
+    fn next(&mut self) -> (LoadKind, Option<Request>) {
         self.calls += 1;
         // A few citizens are hot for a while, so that no record grows without bound.
         let hot = self.calls / 40 * 2;
         let citizen = hot + self.prng.below(CITIZENS);
-        let quantity = 1 << self.prng.below(QUANTITIES);
+        let order = masks(1 << self.prng.below(QUANTITIES));
         let request = request_id(self.load.env.unix_ms(), self.prng.u64());
-        let choice = self.prng.below(100);
-        match choice {
-            0..14 => (LoadKind::Check, citizen, Some(Call::Check { quantity })),
-            14..18 => (LoadKind::List, citizen, Some(Call::List)),
+        let client = self.number;
+        let about = |citizen, call| Some(request_of(client, citizen, call));
+        match self.prng.below(100) {
+            0..14 => (LoadKind::Check, about(citizen, Call::Check(order))),
+            14..18 => (LoadKind::List, about(citizen, Call::List)),
             18..25 if !self.sold.is_empty() => {
                 let (citizen, sale) = self.sold.swap_remove(0);
-                (LoadKind::Void, citizen, Some(Call::Void { request, sale }))
+                (LoadKind::Void, about(citizen, Call::Void { request, sale }))
             }
             25..32 if !self.answered.is_empty() => {
                 let recent = self.answered.len().saturating_sub(ANSWERS_RECENT);
-                let (citizen, call) = *self.prng.pick(&self.answered[recent..]);
-                (LoadKind::Repeat, citizen, Some(call))
+                (
+                    LoadKind::Repeat,
+                    Some(self.prng.pick(&self.answered[recent..]).clone()),
+                )
             }
-            32..50 if !self.open.is_empty() => {
-                let (citizen, call) = self.open.swap_remove(0);
-                (LoadKind::Resolve, citizen, Some(call))
-            }
-            50..52 => (LoadKind::Stock, citizen, None),
-            52 => self.conflict(citizen),
-            53 => (LoadKind::Program, citizen, None),
+            32..50 if !self.open.is_empty() => (LoadKind::Resolve, Some(self.open.swap_remove(0))),
+            50..52 => (LoadKind::Stock, None),
+            52 => match self.conflict() {
+                None => (LoadKind::Check, about(citizen, Call::Check(masks(1)))),
+                other => (LoadKind::Conflict, other),
+            },
+            53 => (LoadKind::Program, None),
             54..62 => {
-                let age_ms = match self.prng.one_in(4) {
-                    true => self.prng.below(SLIP_AGE_MS_MAX),
-                    false => 0,
-                };
-                let sold_ms = self.load.env.unix_ms() - age_ms.cast_signed();
-                let slip = Call::Slip {
-                    request,
-                    quantity,
-                    sold_ms,
-                };
-                (LoadKind::Slip, citizen, Some(slip))
+                let age_ms = self
+                    .prng
+                    .one_in(4)
+                    .then(|| self.prng.below(SLIP_AGE_MS_MAX));
+                let sold_ms = self.load.env.unix_ms() - age_ms.unwrap_or(0).cast_signed();
+                (
+                    LoadKind::Slip,
+                    about(
+                        citizen,
+                        Call::Slip {
+                            request,
+                            order,
+                            sold_ms,
+                        },
+                    ),
+                )
             }
             62..64 if !self.sold.is_empty() => {
-                let (citizen, sale) = *self.prng.pick(&self.sold);
-                let correct = Call::Correct { request, sale };
-                (LoadKind::Correct, citizen, Some(correct))
+                let (holder, sale) = *self.prng.pick(&self.sold);
+                (
+                    LoadKind::Correct,
+                    Some(Request {
+                        site: None,
+                        holder,
+                        call: Call::Void { request, sale },
+                    }),
+                )
             }
             _ => (
                 LoadKind::Sell,
-                citizen,
-                Some(Call::Sell { request, quantity }),
+                about(citizen, Call::Sell { request, order }),
             ),
         }
     }
 
-    /// An answered sale with another quantity; a check if no sale was answered yet.
-    fn conflict(&mut self, citizen: u64) -> (LoadKind, u64, Option<Call>) {
-        let sales = self.answered.iter().rev().take(ANSWERS_RECENT).filter_map(
-            |(citizen, call)| match *call {
-                Call::Sell { request, quantity } => Some((*citizen, request, quantity)),
-                _ => None,
-            },
-        );
-        let sales: Vec<_> = sales.collect();
-        if sales.is_empty() {
-            return (LoadKind::Check, citizen, Some(Call::Check { quantity: 1 }));
+    /// A recently answered sale with another quantity.
+    fn conflict(&mut self) -> Option<Request> {
+        let recent = self.answered.iter().rev().take(ANSWERS_RECENT);
+        let sales: Vec<_> = recent
+            .filter(|request| matches!(request.call, Call::Sell { .. }))
+            .collect();
+        let mut other = (!sales.is_empty()).then(|| sales[self.prng.index(sales.len())].clone())?;
+        if let Call::Sell { order, .. } = &mut other.call {
+            *order = masks((order.lines[0].1.0 / Decimal::ONE.0) as u32 ^ 3);
         }
-        let (citizen, request, quantity) = *self.prng.pick(&sales);
-        let quantity = quantity ^ 3;
-        let other = Call::Sell { request, quantity };
-        (LoadKind::Conflict, citizen, Some(other))
+        Some(other)
     }
 
-    async fn call(&mut self, kind: LoadKind, citizen: u64, call: Call) {
-        let open = Open {
-            client: self.number,
-            citizen,
-            call,
-        };
+    async fn call(&mut self, kind: LoadKind, request: Request) {
         let choice = self.prng.u64();
-        if kind == LoadKind::Conflict {
-            if self.load.conflict(open, choice).await {
-                self.load.coverage.load(kind);
-            }
-            return;
-        }
-        let reply = self.load.call(open, choice).await;
-        if reply.position().is_some() {
+        let is_done = if kind == LoadKind::Conflict {
+            self.load.conflict(request, choice).await
+        } else {
+            let reply = self
+                .load
+                .recorder
+                .call(std::slice::from_ref(&request), choice)
+                .await;
+            self.note(request, &reply);
+            reply.answer().is_some()
+        };
+        if is_done {
             self.load.coverage.load(kind);
         }
-        self.note(citizen, call, &reply);
     }
 
-    fn note(&mut self, citizen: u64, call: Call, reply: &Reply) {
-        if call.request().is_none() {
+    fn note(&mut self, request: Request, reply: &Reply) {
+        let Some(id) = request.call.request() else {
             return;
-        }
-        if !is_answered(&call, reply) {
-            self.open.push((citizen, call));
-            return;
-        }
-        let again = self.answered.iter().any(|(_, answered)| *answered == call);
-        if again {
-            return;
-        }
-        self.answered.push((citizen, call));
-        let granted = matches!(reply, Reply::Verdict(verdict) if verdict.granted());
-        if let (Call::Sell { request, .. }, true) = (call, granted) {
-            self.sold.push((citizen, request));
+        };
+        if !self.load.recorder.is_final(&request.call, reply) {
+            self.open.push(request);
+        } else if !self.answered.contains(&request) {
+            self.sold.extend(
+                (reply.outcome() == Some(Outcome::Granted)).then_some((request.holder, id)),
+            );
+            self.answered.push(request);
         }
     }
 

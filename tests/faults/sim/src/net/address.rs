@@ -1,5 +1,8 @@
 //! The addresses of processes, and the nodes whose certificates they have.
 
+use std::sync::Arc;
+
+use quorate_node::seams::AddressBook;
 use quorate_proto::ids::NodeId;
 
 use super::{Broken, Connection, Network, ProcessId};
@@ -10,6 +13,11 @@ const CLONES: ProcessId = 200;
 /// The address at which a process listens.
 pub fn address(process: ProcessId) -> String {
     format!("node-{process}:1")
+}
+
+/// The addresses of these nodes.
+pub fn address_book(nodes: impl Iterator<Item = ProcessId>) -> Arc<AddressBook> {
+    AddressBook::new(nodes.map(|node| (NodeId::new(node), address(node))))
 }
 
 /// The process that runs a copy of this node on another machine.

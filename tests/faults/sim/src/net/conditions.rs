@@ -20,6 +20,15 @@ pub struct NetworkConditions {
 }
 
 impl NetworkConditions {
+    /// A data centre.
+    pub const CALM: Self = Self {
+        delay_min: Duration::from_micros(100),
+        delay_max: Duration::from_millis(1),
+        late_per_mille: 0,
+        late_max: Duration::from_millis(1),
+        repeated_per_mille: 0,
+    };
+
     pub(super) fn delay(&self, prng: &mut Prng) -> Duration {
         let usual = prng.duration(self.delay_min, self.delay_max);
         if !prng.permille(self.late_per_mille) {

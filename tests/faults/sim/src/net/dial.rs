@@ -64,6 +64,21 @@ struct GatewayLink {
     connection: Connection,
 }
 
+impl GatewayLink {
+    /// Makes a unary call. A broken connection looks like a timeout.
+    fn call<T: Send + 'static>(
+        &self,
+        ask: impl FnOnce(Arc<RunningNode>) -> BoxFuture<'static, Result<T, NodeCallError>>
+        + Send
+        + 'static,
+    ) -> BoxFuture<'static, Result<T, NodeCallError>> {
+        let (network, connection) = (self.network.clone(), self.connection);
+        let call = async move { network.call(connection, ask).await };
+        call.map(|answer| answer.unwrap_or(Err(NodeCallError::TimedOut)))
+            .boxed()
+    }
+}
+
 /// Adds an error at the end of a stream: a node never ends one normally.
 fn incoming<M: Send + 'static>(messages: BoxStream<'static, M>) -> Incoming<M> {
     let end = stream::once(async { Err(LinkError::new(Broken("the connection was lost"))) });
@@ -103,11 +118,10 @@ impl NodeConnection for GatewayLink {
     ) -> BoxFuture<'static, Result<Incoming<ClusterEvent>, LinkError>> {
         let (network, connection) = (self.network.clone(), self.connection);
         async move {
-            let sent = request.clone();
-            let asked = stream::once(async move { sent }).boxed();
+            let asked = stream::once(async move { request }).boxed();
             let handler = Box::new(
-                move |node: &Arc<RunningNode>, _: BoxStream<'static, WatchRequest>| {
-                    node.watch_for_gateway(&request)
+                |node: &Arc<RunningNode>, _: BoxStream<'static, WatchRequest>| {
+                    node.watch_for_gateway()
                 },
             );
             let opened = network.open(connection, asked, handler).await;
@@ -154,47 +168,42 @@ impl NodeConnection for GatewayLink {
     }
 
     fn inventory(&self) -> BoxFuture<'static, Result<InventoryResponse, NodeCallError>> {
-        let (network, connection) = (self.network.clone(), self.connection);
-        async move {
-            let ask = |node: Arc<RunningNode>| async move { node.inventory() }.boxed();
-            let answer = network.call(connection, ask).await.ok().flatten();
-            let inventory = encoding::encode(&answer.ok_or(NodeCallError::TimedOut)?).into();
-            Ok(InventoryResponse { inventory })
-        }
-        .boxed()
+        self.call(|node| {
+            Box::pin(async move {
+                let inventory = node.inventory().ok_or(NodeCallError::TimedOut)?;
+                let inventory = encoding::encode(&inventory).into();
+                Ok(InventoryResponse { inventory })
+            })
+        })
     }
 
     fn kept_sales(
         &self,
         request: KeptSalesRequest,
     ) -> BoxFuture<'static, Result<KeptSalesResponse, NodeCallError>> {
-        let (network, connection) = (self.network.clone(), self.connection);
-        async move {
-            let ask =
-                |node: Arc<RunningNode>| async move { node.kept_sales(request).await }.boxed();
-            let answer = network.call(connection, ask).await.ok().flatten();
-            answer.ok_or(NodeCallError::TimedOut)
-        }
-        .boxed()
+        self.call(|node| {
+            Box::pin(async move {
+                node.kept_sales(request)
+                    .await
+                    .ok_or(NodeCallError::TimedOut)
+            })
+        })
     }
 
     fn repair_system(
         &self,
         request: RepairSystemRequest,
     ) -> BoxFuture<'static, Result<RepairSystemResponse, NodeCallError>> {
-        let (network, connection) = (self.network.clone(), self.connection);
-        async move {
-            let repair =
-                encoding::decode("repair", &request.repair).expect("gateways send valid repairs");
-            let ask = |node: Arc<RunningNode>| async move { node.repair_system(&repair) }.boxed();
-            let answer = network
-                .call(connection, ask)
-                .await
-                .or(Err(NodeCallError::TimedOut))?;
-            let number = answer.map_err(NodeCallError::Refused)?;
-            Ok(RepairSystemResponse { number })
-        }
-        .boxed()
+        let repair =
+            encoding::decode("repair", &request.repair).expect("gateways send valid repairs");
+        self.call(|node| {
+            Box::pin(async move {
+                let number = node
+                    .repair_system(&repair)
+                    .map_err(NodeCallError::Refused)?;
+                Ok(RepairSystemResponse { number })
+            })
+        })
     }
 
     fn status(
@@ -202,13 +211,7 @@ impl NodeConnection for GatewayLink {
         _request: StatusRequest,
         _time_limit: Duration,
     ) -> BoxFuture<'static, Result<StatusResponse, NodeCallError>> {
-        let (network, connection) = (self.network.clone(), self.connection);
-        async move {
-            let ask = |node: Arc<RunningNode>| async move { node.status().await }.boxed();
-            let answer = network.call(connection, ask).await;
-            answer.or(Err(NodeCallError::TimedOut))
-        }
-        .boxed()
+        self.call(|node| Box::pin(async move { Ok(node.status().await) }))
     }
 
     fn digest(

@@ -18,6 +18,7 @@ use quorate_proto::internal::{
 
 use super::address::node_of;
 use super::{Broken, Connection, Network, ProcessId, copied};
+use crate::bug::Bug;
 use crate::coverage::{Coverage, Event};
 
 /// Observes every message between nodes when it is sent.
@@ -41,6 +42,8 @@ pub struct NodeCalls {
     pub observer: Arc<dyn MessageObserver>,
     /// Counts events.
     pub coverage: Coverage,
+    /// A deliberate bug.
+    pub bug: Option<Bug>,
 }
 
 fn unreachable(node: NodeId, broken: Broken) -> PeerUnreachable {
@@ -223,11 +226,11 @@ impl Calls for NodeCalls {
         &self,
         node: NodeId,
         request: CompareSalesRequest,
-    ) -> BoxFuture<'static, Result<Option<CompareSalesResponse>, PeerUnreachable>> {
+    ) -> BoxFuture<'static, Result<CompareSalesResponse, PeerUnreachable>> {
         let call = self.call(node, |node| {
             async move { node.compare_sales(&request) }.boxed()
         });
-        async move { Ok(Some(copied(&call.await?))) }.boxed()
+        async move { Ok(copied(&call.await?)) }.boxed()
     }
 
     fn deliver_stock(
@@ -236,11 +239,18 @@ impl Calls for NodeCalls {
         request: DeliverStockRequest,
     ) -> BoxFuture<'static, Result<DeliverStockResponse, PeerUnreachable>> {
         let request = copied(&request);
+        let pretended = (self.bug == Some(Bug::LostDelivery)).then(|| DeliverStockResponse {
+            applied: vec![true; request.deliveries.len()],
+        });
         let call = self.call(node, |node| {
             async move { node.deliver_stock(request).await }.boxed()
         });
         async move {
-            match call.await? {
+            let answer = call.await;
+            if let Some(pretended) = pretended {
+                return Ok(pretended);
+            }
+            match answer? {
                 Ok(response) => Ok(copied(&response)),
                 Err(error) => Err(PeerUnreachable {
                     node,

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use quorate_check::facts::Totals;
-use quorate_proto::command::GatewayCommand;
+use quorate_check::history::Totals;
+use quorate_proto::command::CommandBody;
 use quorate_proto::feed::{FeedEntry, FeedPage};
 use quorate_proto::ids::{RingPosition, ShardId};
 use quorate_proto::query::{Answer, Query};
@@ -19,7 +19,7 @@ const PAGE_EVENTS: u32 = 100;
 impl Driver {
     /// The other runs leave it off, as most clusters do.
     pub(super) fn has_feed(&self) -> bool {
-        self.plan.extended.is_some() && self.plan.begins_at_sixth()
+        self.plan.extended.is_some()
     }
 
     pub(super) async fn turn_feed_on(&self, deadline: Duration) -> Result<(), String> {
@@ -27,7 +27,7 @@ impl Driver {
         while let Some(shard) = self.first_shard_not_in(&done) {
             let (gateway, env) = self.cluster.gateway(0).ok_or("no gateway runs")?;
             let call_deadline = env.monotonic() + self.plan.load.call_time_max;
-            let on = GatewayCommand::SetFeed { is_on: true };
+            let on = CommandBody::SetFeed { is_on: true };
             if gateway.write(shard, &on, call_deadline).await.is_ok() {
                 done.insert(shard);
             } else {

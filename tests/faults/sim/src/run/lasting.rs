@@ -14,7 +14,7 @@ use futures_util::future::{join_all, try_join_all};
 use quorate_node::seams::ObservedReplica;
 use quorate_proto::admin::{GetStatusResponse, Health, Selling};
 use quorate_proto::cluster::ShardInfo;
-use quorate_proto::command::GatewayCommand;
+use quorate_proto::command::CommandBody;
 use quorate_proto::encoding;
 use quorate_proto::ids::ShardId;
 use quorate_proto::ring::RingRange;
@@ -239,7 +239,7 @@ impl Driver {
         else {
             return Ok(());
         };
-        let command = GatewayCommand::PutSites(vec![site_profile(0); BULK_SITES]);
+        let command = CommandBody::PutSites(vec![site_profile(0); BULK_SITES]);
         let command_bytes = encoding::encode(&command).len();
         let commands = (1..=BULK_BYTES_MAX / command_bytes)
             .take_while(|count| line.time_for(count * command_bytes) <= BULK_TIME)

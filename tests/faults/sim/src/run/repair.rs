@@ -9,8 +9,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join;
-use quorate_check::facts::Shelf;
-use quorate_check::history::{Call, Position, Record, Reply};
+use quorate_check::history::{Outcome, Position, Record, Stock};
 use quorate_proto::admin::{LostShard, lost_shard::Source};
 use quorate_proto::cluster::ShardInfo;
 use quorate_proto::ring::RingRange;
@@ -20,7 +19,6 @@ use crate::cluster::StopKind;
 use crate::coverage::Event;
 use crate::excuses;
 use crate::faults::{FaultKind, Outage};
-use crate::load::Load;
 use crate::net::ProcessId;
 use crate::plan::PlannedFault;
 use crate::prng::Prng;
@@ -221,30 +219,40 @@ impl Driver {
     }
 
     /// Checks that a site has all goods that it has received, and every sale that is recorded for it.
-    pub(super) fn check_repaired_shelf(&self, site: u64, shelf: &Shelf, records: &[Record]) {
-        let of_site = records.iter().filter(|it| Load::site_of(it.client) == site);
-        let mut sold = of_site.filter_map(|record| match (&record.call, &record.reply) {
-            (Call::Sell { request, .. }, Reply::Verdict(verdict)) => {
-                verdict.granted().then_some((request, record))
-            }
-            (Call::Slip { request, .. }, Reply::HandedIn(slip)) => {
-                slip.recorded().then_some((request, record))
-            }
-            _ => None,
-        });
-        let is_listed = |request| shelf.listed.iter().any(|sale| sale.request == request);
-        if let Some((request, record)) = sold.find(|(request, _)| !is_listed(**request)) {
-            let at = record.reply.position();
-            let detail = format!("site {site} lacks the sale {request}, decided at {at:?}");
-            self.invariants.report("stock", detail);
-        }
-        let received = self.cluster.shelves().received(site);
-        if shelf.received != received {
-            let detail = format!(
-                "site {site} has received {}, not {received}",
-                shelf.received
+    pub(super) fn check_repaired_stock(&self, stock: &Stock, records: &[Record]) {
+        let site = stock.site;
+        let is_sold = |record: &&Record| {
+            let is_recorded = matches!(
+                record.reply.outcome(),
+                Some(
+                    Outcome::Granted
+                        | Outcome::Accepted
+                        | Outcome::OverQuotaRecorded
+                        | Outcome::Duplicate
+                )
             );
-            self.invariants.report("stock", detail);
+            record.site == Some(site) && record.call.request().is_some() && is_recorded
+        };
+        let is_listed = |record: &Record| {
+            stock
+                .listed
+                .iter()
+                .any(|sale| Some(sale.request) == record.call.request())
+        };
+        if let Some(record) = records
+            .iter()
+            .filter(is_sold)
+            .find(|record| !is_listed(record))
+        {
+            self.invariants
+                .report("stock", format!("site {site} lacks the sale of {record:?}"));
+        }
+        if let Some(supply) = stock
+            .supply
+            .filter(|supply| supply.received != supply.expected_received)
+        {
+            self.invariants
+                .report("stock", format!("site {site} reports {supply:?}"));
         }
     }
 }

@@ -9,10 +9,6 @@ const SEEDS: u64 = 100;
 #[test]
 fn deliberate_bugs_are_found() {
     for &(name, bug) in Bug::ALL {
-        // Needs a rare fault; `make mutants` runs enough seeds.
-        if bug == Bug::TruncatedLog {
-            continue;
-        }
         let mut seeds = 0..SEEDS;
         let found = seeds.any(|seed| !run_with_bug(seed, Some(bug), None).passed());
         assert!(found, "no seed has found {name}");

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::fs;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use futures_util::FutureExt as _;
 use proptest::prelude::*;
@@ -312,19 +312,8 @@ impl Simulated {
     }
 
     fn call(&mut self, made: Call) -> Answer {
-        let answer: Arc<Mutex<Option<Answer>>> = Arc::default();
-        let result = Arc::clone(&answer);
         let work = call(Arc::clone(&self.engine), self.env.clone(), made);
-        self.env.spawn("call", async move {
-            let answered = work.await;
-            *result.lock().unwrap() = Some(answered);
-        });
-        loop {
-            if let Some(answer) = answer.lock().unwrap().take() {
-                return answer;
-            }
-            assert!(self.executor.step().unwrap(), "every call ends");
-        }
+        self.executor.block_on(1, work)
     }
 
     fn crash(&mut self, how: Crash) {

@@ -11,15 +11,12 @@ use quorate_node::StorageTuning;
 use quorate_node::seams::{Engine as _, Family, RocksEngine, RowOp, Upkeep};
 use quorate_proto::audit::{OperatorAction, pseudonym};
 use quorate_proto::command::{CommandBody, RecordSale};
-use quorate_proto::ids::{CitizenKey, ShardId};
+use quorate_proto::ids::CitizenKey;
 use quorate_sim::plan::START_UNIX_MS;
 use quorate_sim::point_of_sale::site_code;
 
-use crate::dead_shard::{ask, put_program, sale, write};
-use crate::snapshot_install::Cluster;
-use crate::unknown_entry::Nodes;
-
-const SHARD: ShardId = ShardId::new(1);
+use crate::cluster::*;
+use crate::support::SHARD;
 
 /// Real time in which a day passes.
 const DAY: Duration = Duration::from_millis(500);
@@ -64,21 +61,20 @@ fn traces(cluster: &Cluster, nodes: &Nodes, purchases: &[RecordSale]) -> [usize;
 /// A shard with a program, on a fast clock.
 fn fast_cluster() -> (Cluster, Nodes) {
     let mut cluster = Cluster::new(1);
-    cluster.config.clock = Some(SetClock {
+    cluster.setup.config.clock = Some(SetClock {
         starts_at_ms: START_UNIX_MS,
         started_real_ms: START_UNIX_MS,
         speed: SPEED,
     });
-    cluster.upkeep = Upkeep {
+    cluster.setup.upkeep = Upkeep {
         // As in production, the shard is too quiet to purge its log by length. Both intervals are a month here.
         log_keep_entries: 100_000,
         log_expiry_interval: 30 * DAY,
         log_keep_time: 30 * DAY,
         sweep_interval: Duration::from_secs(12 * 3600),
-        ..cluster.upkeep
+        ..cluster.setup.upkeep
     };
-    let nodes: Nodes = (1..=3).map(|node| cluster.start(node, 1)).collect();
-    cluster.run(Duration::from_secs(4));
+    let nodes = cluster.start_all(Duration::from_secs(4));
     put_program(&mut cluster, &nodes);
     (cluster, nodes)
 }
@@ -88,11 +84,7 @@ fn fast_cluster() -> (Cluster, Nodes) {
 fn the_last_sale_of_a_shard_leaves_its_outbox() {
     let (mut cluster, nodes) = fast_cluster();
     let last = purchase(1);
-    ask(
-        &mut cluster,
-        &nodes,
-        &[write(&CommandBody::RecordSale(last.clone()))],
-    );
+    submit(&mut cluster, &nodes, &CommandBody::RecordSale(last.clone()));
     cluster.run(150 * DAY);
     assert_eq!(traces(&cluster, &nodes, &[last])[0], 0);
 }
@@ -115,13 +107,12 @@ fn after_a_year_no_row_and_no_log_entry_names_a_buyer_of_the_first_month() {
     // The whole cluster is down for a hundred days.
     (1..=3).for_each(|node| cluster.kill(node));
     cluster.run(100 * DAY);
-    nodes = (1..=3).map(|node| cluster.start(node, 1)).collect();
-    cluster.run(200 * DAY);
+    nodes = cluster.start_all(200 * DAY);
     let recent = purchase(9);
-    ask(
+    submit(
         &mut cluster,
         &nodes,
-        &[write(&CommandBody::RecordSale(recent.clone()))],
+        &CommandBody::RecordSale(recent.clone()),
     );
     cluster.run(40 * DAY);
 

@@ -9,13 +9,10 @@ use quorate_proto::internal::{
     AppendRequest, Envelope, NodeCondition, PeerFrame, VoteRequest, envelope,
 };
 use quorate_proto::storage::{LogId, Vote};
-use quorate_sim::executor::DRIVER;
 use tokio::sync::oneshot;
 
-use crate::dead_shard::change_setting;
-use crate::silent_node::view;
-use crate::snapshot_install::Cluster;
-use crate::unknown_entry::Nodes;
+use crate::cluster::*;
+use crate::support::view_of;
 
 /// The node whose key was stolen.
 const INTRUDER: u64 = 3;
@@ -47,11 +44,9 @@ fn forged(committed: bool) -> envelope::Body {
 #[test]
 fn a_forged_term_does_not_stop_a_cluster() {
     for committed in [false, true] {
-        let mut cluster = Cluster::new(1);
-        let nodes: Nodes = (1..=3).map(|node| cluster.start(node, 1)).collect();
-        cluster.run(Duration::from_secs(10));
+        let (mut cluster, nodes) = Cluster::running(1);
 
-        let env = cluster.executor.tasks().env(DRIVER);
+        let env = cluster.env();
         let mut answers = Vec::new();
         for node in &nodes {
             let replica = node.observe(ShardId::SYSTEM).unwrap().replica;
@@ -69,7 +64,7 @@ fn a_forged_term_does_not_stop_a_cluster() {
                 disk: None,
                 sent_at_ms: env.unix_ms(),
                 condition: Some(NodeCondition {
-                    founding: view(node).founding.unwrap().get(),
+                    founding: view_of(node).unwrap().founding.unwrap().get(),
                     ..NodeCondition::default()
                 }),
             };

@@ -5,11 +5,8 @@ use std::time::Duration;
 use quorate_proto::cluster::SettingChange;
 use quorate_proto::ids::{ReplicaId, ShardId};
 
-use crate::cluster_views::version;
-use crate::dead_shard::change_setting;
-use crate::silent_node::view;
-use crate::snapshot_install::Cluster;
-use crate::unknown_entry::Nodes;
+use crate::cluster::*;
+use crate::support::view_of;
 
 /// Each founder forms one of them.
 const SHARDS: u32 = 3;
@@ -36,7 +33,7 @@ fn lose_disk(cluster: &mut Cluster, node: u64) {
 fn assert_complete(nodes: &Nodes) {
     for node in nodes {
         assert_eq!(node.failed(), None);
-        for info in view(node).shards {
+        for info in view_of(node).unwrap().shards {
             assert_eq!((info.forming, info.refilling), (None, vec![]));
             assert!(node.observe(info.shard).unwrap().applied.is_some());
         }
@@ -74,7 +71,7 @@ fn a_founder_that_lost_its_disk_elects_no_leader_that_lacks_a_setting() {
         let mut nodes = start(&mut cluster, &[lost], 2);
         nodes.extend(start(&mut cluster, &[behind], 1));
         nodes.extend(start(&mut cluster, &[current], 1));
-        assert!(nodes.iter().all(|node| view(node).version_held));
+        assert!(nodes.iter().all(|node| view_of(node).unwrap().version_held));
         assert_complete(&nodes);
     }
 }
@@ -88,7 +85,7 @@ fn two_founders_that_lost_their_disks_found_no_second_cluster() {
     cluster.kill(3);
 
     let empty = start(&mut cluster, &[1, 2], 2);
-    assert!(empty.iter().all(|node| version(node).is_none()));
+    assert!(empty.iter().all(|node| view_of(node).is_none()));
     let _last_copy = start(&mut cluster, &[3], 1);
     assert!(empty.iter().all(|node| node.shards().is_empty()));
 }

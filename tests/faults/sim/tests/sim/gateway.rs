@@ -8,7 +8,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, ready};
 use quorate_gateway::seams::{Dial, Dispatch, DispatchError, LinkError, NodeConnection};
 use quorate_link::env::{Clock, Env, Random, Spawner, TaskHandle, prepare};
-use quorate_proto::command::GatewayCommand;
+use quorate_proto::command::CommandBody;
 use quorate_proto::ids::{NodeId, RingPosition};
 
 /// A clock that moves only while a caller waits.
@@ -90,7 +90,7 @@ fn a_call_ends_when_too_little_time_is_left_for_another_attempt() {
     };
     let gateway = Dispatch::start("sim", Vec::new(), Arc::new(NoNodes), env);
     let deadline = Duration::from_secs(1);
-    let command = GatewayCommand::PutSites(Vec::new());
+    let command = CommandBody::PutSites(Vec::new());
     let call = gateway.write(RingPosition::new(7), &command, deadline);
     let answered = futures_executor::block_on(call);
     assert!(

@@ -4,29 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_node::seams::RunningNode;
-use quorate_proto::cluster::SettingChange;
-use quorate_proto::ids::{NodeId, ShardId};
+use quorate_proto::ids::NodeId;
 use quorate_proto::operation::OperationKind;
-use quorate_sim::executor::DRIVER;
+use quorate_sim::faults::start_of;
 
-use crate::dead_shard::leader;
-use crate::snapshot_install::Cluster;
-use crate::unknown_entry::Nodes;
-
-const SHARD: ShardId = ShardId::new(1);
-
-/// A cluster, and the index of the node that leads [`SHARD`].
-fn started() -> (Cluster, Nodes, usize) {
-    let mut cluster = Cluster::new(1);
-    let nodes: Nodes = (1..=3).map(|node| cluster.start(node, 1)).collect();
-    cluster.run(Duration::from_secs(10));
-    let index = nodes.iter().position(|node| leads(node)).unwrap();
-    (cluster, nodes, index)
-}
-
-fn leads(node: &RunningNode) -> bool {
-    node.observe(SHARD).unwrap().leads
-}
+use crate::cluster::*;
+use crate::support::*;
 
 fn term(node: &RunningNode) -> u64 {
     node.observe(SHARD).unwrap().term
@@ -35,24 +18,26 @@ fn term(node: &RunningNode) -> u64 {
 /// Lets a node hand over what it leads, and lead nothing from then on. It keeps running.
 fn drain(cluster: &Cluster, node: &Arc<RunningNode>) {
     let node = Arc::clone(node);
-    let env = cluster.executor.tasks().env(DRIVER);
+    let env = cluster.env();
     env.spawn("drain", async move { node.drain().await });
 }
 
 /// A follower refuses other candidates for 650 ms after a heartbeat, of which up to 200 ms have passed.
 #[test]
 fn a_successor_is_elected_without_waiting_for_a_timeout() {
-    let (mut cluster, nodes, old) = started();
+    let (mut cluster, nodes) = Cluster::running(1);
+    let old = leader_index(&nodes, SHARD);
     let before = term(&nodes[old]);
     drain(&cluster, &nodes[old]);
     cluster.run(Duration::from_millis(200));
-    assert!(!leads(&nodes[old]));
+    assert!(!nodes[old].observe(SHARD).unwrap().leads);
     assert_eq!(leader(&nodes, SHARD).map(|it| term(it)), Some(before + 1));
 }
 
 #[test]
 fn a_leader_is_elected_again_if_no_other_replica_may_take_over() {
-    let (mut cluster, nodes, old) = started();
+    let (mut cluster, nodes) = Cluster::running(1);
+    let old = leader_index(&nodes, SHARD);
     for other in [(old + 1) % 3, (old + 2) % 3] {
         drain(&cluster, &nodes[other]);
         cluster.run(Duration::from_secs(2));
@@ -60,17 +45,13 @@ fn a_leader_is_elected_again_if_no_other_replica_may_take_over() {
     let before = term(&nodes[old]);
 
     let to = NodeId::new((old as u64 + 1) % 3 + 1);
-    let transfer = SettingChange::StartOperation {
-        kind: OperationKind::TransferLeader { shard: SHARD, to },
-        operator: "test".to_owned(),
-        dry_run: false,
-    };
+    let transfer = start_of(OperationKind::TransferLeader { shard: SHARD, to });
     let node = Arc::clone(&nodes[old]);
-    let env = cluster.executor.tasks().env(DRIVER);
+    let env = cluster.env();
     env.spawn("operator", async move {
         assert_eq!(node.change_setting(transfer).await.unwrap().refused, None);
     });
     cluster.run(Duration::from_secs(3));
-    assert!(leads(&nodes[old]));
+    assert!(leads(&nodes[old], SHARD));
     assert_eq!(term(&nodes[old]), before + 1);
 }

@@ -2,26 +2,20 @@
 
 use std::time::Duration;
 
-use futures_util::{FutureExt as _, StreamExt as _, stream};
+use futures_util::{StreamExt as _, stream};
 use quorate_core::{codec, keys, limits};
 use quorate_node::seams::RowOp;
 use quorate_proto::command::{Batch, Command, CommandBody};
-use quorate_proto::ids::{Epoch, NodeId, ShardId};
+use quorate_proto::ids::{Epoch, NodeId};
 use quorate_proto::internal::PeerFrame;
 use quorate_proto::ring::RingRange;
-use quorate_proto::storage::{
-    self, HostedReplica, LogEntry, LogId, Member, Membership, Vote, VoterSet, log_entry,
-};
-use quorate_sim::disk::SimDisk;
-use quorate_sim::executor::Executor;
+use quorate_proto::storage::{self, Member, Membership, Vote, VoterSet, log_entry};
 use quorate_sim::plan::START_UNIX_MS;
 use quorate_sim::point_of_sale::site_code;
 
-use crate::cluster_views::{NODE, started, until, view};
-use crate::dead_shard::{sale, two_a_week};
-use crate::support::{Peers, Proposals};
+use crate::cluster::{sale, two_a_week};
+use crate::support::*;
 
-const SHARD: ShardId = ShardId::new(1);
 const TERM: u64 = 1;
 
 /// Two sales. The outbox row of the first one is delivered, and deleted a minute later.
@@ -65,28 +59,15 @@ fn log() -> Vec<log_entry::Payload> {
 
 /// The rows of a replica with this log and no state.
 fn rows() -> Vec<RowOp> {
-    let entries = (0..).zip(log()).map(|(index, payload)| {
-        let entry = LogEntry {
-            log_id: Some(LogId {
-                term: TERM,
-                leader_replica: 1,
-                index,
-            }),
-            payload: Some(payload),
-        };
-        RowOp::Put(keys::raft::entry(SHARD, index), codec::seal(&entry))
-    });
-    let record = HostedReplica {
-        replica: 1,
-        ..HostedReplica::default()
-    };
+    let entries = (0..).zip(log());
+    let entries = entries.map(|(index, payload)| entry_row(SHARD, (TERM, 1), index, payload));
     let vote = Vote {
         term: TERM,
         leader_replica: 1,
         committed: true,
     };
     let records = [
-        RowOp::Put(keys::raft::replica(SHARD), codec::seal(&record)),
+        replica_row(SHARD, 1),
         RowOp::Put(keys::raft::vote(SHARD), codec::seal(&vote)),
     ];
     records.into_iter().chain(entries).collect()
@@ -95,18 +76,13 @@ fn rows() -> Vec<RowOp> {
 /// The outbox relay must wait until the leader has applied its log, or it stops at rows that are deleted meanwhile.
 #[test]
 fn a_new_leader_delivers_sales_although_earlier_ones_are_deleted_from_its_outbox() {
-    let mut executor = Executor::new(1, START_UNIX_MS);
-    let disk = SimDisk::new(1);
-    let engine = disk.open(executor.tasks().env(NODE));
-    let written = engine.write_log(rows(), false).now_or_never();
-    written.expect("nothing is synced").unwrap();
-    drop(engine);
+    let mut machine = Machine::new(NODE, 1, START_UNIX_MS);
+    machine.write_log(rows());
 
     // It leads for a moment before it can commit anything.
-    disk.slow_sync(Duration::from_millis(500));
-    let peers = Peers::new(Proposals::Accepted);
-    peers.publish(1, view(1, 1, &[(1, NODE)]));
-    let node = started(&mut executor, &disk, &peers);
+    machine.disk.slow_sync(Duration::from_millis(500));
+    let peers = Peers::with_view(1, view(1, 1, &[(1, NODE)]));
+    let node = machine.start(&peers);
     // A node leads only after another one has dialled it.
     let greeting = PeerFrame {
         cluster_id: "sim".to_owned(),
@@ -115,9 +91,9 @@ fn a_new_leader_delivers_sales_although_earlier_ones_are_deleted_from_its_outbox
     };
     let _replies = node.exchange(NodeId::new(1), stream::iter([greeting]).boxed());
     let outbox = || node.observe(SHARD).unwrap().outbox;
-    until(&mut executor, || outbox().newest == 2);
+    machine.until(|| outbox().newest == 2);
     assert_eq!((outbox().acknowledged, outbox().trimmed), (1, 1));
     // Reads the second row. It stays, because this node cannot compare its clock with others.
-    executor.run_for(Duration::from_secs(2)).unwrap();
+    machine.run(Duration::from_secs(2));
     assert_eq!(node.failed(), None);
 }

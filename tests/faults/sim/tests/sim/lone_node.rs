@@ -2,17 +2,11 @@
 
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
-use quorate_core::{codec, keys};
-use quorate_node::seams::RowOp;
 use quorate_proto::ids::{ReplicaId, ShardId};
-use quorate_proto::storage::HostedReplica;
-use quorate_sim::disk::{Crash, SimDisk};
-use quorate_sim::executor::Executor;
+use quorate_sim::disk::Crash;
 use quorate_sim::prng::Prng;
 
-use crate::cluster_views::{version, view};
-use crate::support::{Peers, Proposals, start};
+use crate::support::{Machine, Peers, Proposals, replica_row, view, view_version};
 
 const NODE: u64 = 1;
 
@@ -22,23 +16,17 @@ const NODE: u64 = 1;
 fn the_system_shard_is_formed_whenever_the_power_fails() {
     for seed in 0..300 {
         let mut prng = Prng::new(seed);
-        let mut executor = Executor::new(seed, 0);
-        let disk = SimDisk::new(seed);
-        let start = |executor: &Executor| {
-            let peers = Peers::founders();
-            start(executor, &disk, (NODE, 1), peers)
-        };
+        let mut machine = Machine::new(NODE, seed, 0);
         // The identity is on disk by then; a few syncs follow.
-        let starting = start(&executor);
+        let starting = machine.launch(&Peers::founders());
         let fails_after = prng.duration(Duration::ZERO, Duration::from_millis(12));
-        executor.run_for(fails_after).unwrap();
-        disk.crash(Crash::Power);
-        executor.tasks().kill(NODE);
+        machine.run(fails_after);
+        machine.crash(Crash::Power);
         drop(starting);
 
-        let again = start(&executor);
-        executor.run_for(Duration::from_secs(1)).unwrap();
-        let node = again.lock().unwrap().take().unwrap();
+        let mut again = machine.launch(&Peers::founders());
+        machine.run(Duration::from_secs(1));
+        let node = again.try_recv().unwrap();
         let replica = node.observe(ShardId::SYSTEM);
         let members = replica.map(|replica| replica.members.len());
         assert_eq!(
@@ -54,22 +42,13 @@ fn the_system_shard_is_formed_whenever_the_power_fails() {
 #[test]
 fn a_founder_can_start_with_a_later_replica_of_the_system_shard() {
     const LATER: u64 = 7;
-    let mut executor = Executor::new(1, 0);
-    let disk = SimDisk::new(1);
-    let record = HostedReplica {
-        replica: LATER,
-        ..HostedReplica::default()
-    };
-    let row = RowOp::Put(keys::raft::replica(ShardId::SYSTEM), codec::seal(&record));
-    let engine = disk.open(executor.tasks().env(NODE));
-    let written = engine.write_log(vec![row], false).now_or_never();
-    written.expect("nothing is synced").unwrap();
-    drop(engine);
+    let mut machine = Machine::new(NODE, 1, 0);
+    machine.write_log(vec![replica_row(ShardId::SYSTEM, LATER)]);
 
     let peers = Peers::new(Proposals::Unreachable);
-    let starting = start(&executor, &disk, (NODE, 1), peers);
-    executor.run_for(Duration::from_secs(1)).unwrap();
-    let node = starting.lock().unwrap().take().unwrap();
+    let mut starting = machine.launch(&peers);
+    machine.run(Duration::from_secs(1));
+    let node = starting.try_recv().unwrap();
     let replica = node.observe(ShardId::SYSTEM).unwrap();
     assert_eq!(replica.replica, ReplicaId::new(LATER));
     assert!(replica.members.is_empty(), "it waits for its group");
@@ -79,14 +58,13 @@ fn a_founder_can_start_with_a_later_replica_of_the_system_shard() {
 /// It may have been away while the system shard moved to nodes that it does not know, and whose messages it refuses.
 #[test]
 fn a_node_with_a_replica_of_the_system_shard_learns_the_view_from_others_too() {
-    let mut executor = Executor::new(1, 0);
-    let disk = SimDisk::new(1);
+    let mut machine = Machine::new(NODE, 1, 0);
     let peers = Peers::founders();
-    let starting = start(&executor, &disk, (NODE, 1), peers.clone());
-    executor.run_for(Duration::from_secs(1)).unwrap();
+    let mut starting = machine.launch(&peers);
+    machine.run(Duration::from_secs(1));
     peers.publish(2, view(7, 1, &[(1, 5)]));
-    executor.run_for(Duration::from_secs(10)).unwrap();
-    let node = starting.lock().unwrap().take().unwrap();
+    machine.run(Duration::from_secs(10));
+    let node = starting.try_recv().unwrap();
     assert!(node.observe(ShardId::SYSTEM).is_some());
-    assert_eq!(version(&node), Some(7));
+    assert_eq!(view_version(&node), Some(7));
 }

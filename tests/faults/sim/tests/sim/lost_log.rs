@@ -2,15 +2,13 @@
 
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
 use quorate_core::{codec, keys};
 use quorate_node::seams::{Engine, Family, RowOp};
-use quorate_proto::ids::ShardId;
-use quorate_proto::storage::{AppliedPoint, Blank, LogEntry, LogId, log_entry};
+use quorate_proto::storage::{AppliedPoint, Blank, LogId, log_entry::Payload};
 
-use crate::snapshot_install::Cluster;
+use crate::cluster::Cluster;
+use crate::support::*;
 
-const SHARD: ShardId = ShardId::new(1);
 const VICTIM: u64 = 3;
 
 /// Replaces the log from the last applied entry on by entries of an earlier leader. Returns the last applied index.
@@ -29,31 +27,21 @@ fn restore_earlier_end(engine: &dyn Engine) -> u64 {
         Ok(())
     };
     engine.scan(Family::Log, &first, &end, remove).unwrap();
-    let id = |index| LogId {
+    let purged = codec::seal(&LogId {
         term: 0,
         leader_replica: 1,
-        index,
-    };
-    let purged = codec::seal(&id(applied - 1));
+        index: applied - 1,
+    });
     rows.push(RowOp::Put(keys::raft::purged(SHARD), purged));
-    for index in [applied, applied + 1] {
-        let entry = LogEntry {
-            log_id: Some(id(index)),
-            payload: Some(log_entry::Payload::Blank(Blank {})),
-        };
-        let key = keys::raft::entry(SHARD, index);
-        rows.push(RowOp::Put(key, codec::seal(&entry)));
-    }
-    let written = engine.write_log(rows, false).now_or_never();
-    written.expect("nothing is synced").unwrap();
+    let blank = |index| entry_row(SHARD, (0, 1), index, Payload::Blank(Blank {}));
+    rows.extend([applied, applied + 1].map(blank));
+    write_log(engine, rows);
     applied
 }
 
 #[test]
 fn a_node_starts_although_its_log_is_older_than_its_state() {
-    let mut cluster = Cluster::new(1);
-    let mut nodes: Vec<_> = (1..=3).map(|node| cluster.start(node, 1)).collect();
-    cluster.run(Duration::from_secs(10));
+    let (mut cluster, mut nodes) = Cluster::running(1);
 
     drop(nodes.pop());
     cluster.kill(VICTIM);

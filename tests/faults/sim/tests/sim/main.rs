@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used, reason = "tests")]
 
 mod bugs;
+mod cluster;
 mod cluster_views;
 mod dead_shard;
 mod engines;

@@ -7,10 +7,10 @@ use quorate_proto::ring::RingRange;
 use quorate_sim::disk::Crash;
 use quorate_sim::point_of_sale::site_code;
 
-use crate::dead_shard::{leader, sell};
-use crate::snapshot_install::Cluster;
-use crate::splits::{SETTLED, SPLIT, assert_split, run_until, start, with_sales};
-use crate::unknown_entry::Nodes;
+use crate::cluster::*;
+use crate::splits::{
+    SETTLED, SPLIT, assert_split, cut_power, operate_for, run_until, start, with_sales,
+};
 
 const NEW: ShardId = ShardId::new(3);
 const MERGE: OperationKind = OperationKind::MergeUntil { shards: 1 };
@@ -21,20 +21,6 @@ fn with_two_shards() -> (Cluster, Nodes) {
     start(&cluster, &nodes, SPLIT);
     assert_split(&mut cluster, &nodes);
     (cluster, nodes)
-}
-
-/// Begins the merge, and stops after so many writes to any disk. Returns whether the new shard has a leader by then.
-fn merge_for(cluster: &mut Cluster, nodes: &Nodes, writes: usize) -> bool {
-    start(cluster, nodes, MERGE);
-    let written = |cluster: &Cluster| [1, 2, 3].map(|node| cluster.disks[&node].written());
-    let is_finished = || leader(nodes, NEW).is_some();
-    for _ in 0..writes {
-        let before = written(cluster);
-        run_until(cluster, |cluster| {
-            written(cluster) != before || is_finished()
-        });
-    }
-    is_finished()
 }
 
 /// Every node has only the new shard, with the same rows and so many citizens, and nothing is left of the old logs.
@@ -56,12 +42,8 @@ fn assert_merged(cluster: &mut Cluster, nodes: &Nodes, citizens: usize) {
 fn a_power_cut_of_all_nodes_at_any_step_of_a_merge_loses_nothing() {
     for writes in 0.. {
         let (mut cluster, nodes) = with_two_shards();
-        let was_finished = merge_for(&mut cluster, &nodes, writes);
-        for node in 1..=3 {
-            cluster.crash(node, Crash::Power);
-        }
-        let nodes: Nodes = (1..=3).map(|node| cluster.start(node, 1)).collect();
-        cluster.run(SETTLED / 2);
+        let was_finished = operate_for(&mut cluster, &nodes, (MERGE, NEW), writes);
+        let nodes = cut_power(&mut cluster);
         start(&cluster, &nodes, MERGE);
         assert_merged(&mut cluster, &nodes, 20);
         if was_finished {
@@ -74,7 +56,7 @@ fn a_power_cut_of_all_nodes_at_any_step_of_a_merge_loses_nothing() {
 fn two_nodes_go_on_selling_if_the_third_loses_its_disk_at_any_step_of_a_merge() {
     for writes in (0..).step_by(2) {
         let (mut cluster, mut nodes) = with_two_shards();
-        let was_finished = merge_for(&mut cluster, &nodes, writes);
+        let was_finished = operate_for(&mut cluster, &nodes, (MERGE, NEW), writes);
         let lost = writes / 2 % 3;
         cluster.crash(lost as u64 + 1, Crash::Power);
         cluster.disks[&(lost as u64 + 1)].wipe();

@@ -6,18 +6,14 @@ use futures_util::stream::{BoxStream, poll_fn};
 use futures_util::{FutureExt as _, StreamExt as _};
 use quorate_proto::command::CommandBody;
 use quorate_proto::encoding;
-use quorate_proto::ids::ShardId;
-use quorate_proto::internal::{CommandFrame, ReplyFrame, ShardCommand, shard_command, shard_reply};
+use quorate_proto::internal::{CommandFrame, ReplyFrame, shard_command, shard_reply};
 use quorate_proto::query::Query;
-use quorate_sim::executor::DRIVER;
 use quorate_sim::point_of_sale::site_code;
 use tokio::sync::mpsc;
 
-use crate::dead_shard::write;
-use crate::snapshot_install::Cluster;
-use crate::unknown_entry::Nodes;
+use crate::cluster::*;
+use crate::support::SHARD;
 
-const SHARD: ShardId = ShardId::new(1);
 const FRAME_INTERVAL: Duration = Duration::from_millis(5);
 /// Those of two seconds.
 const FRAMES: usize = 400;
@@ -35,13 +31,8 @@ struct Stage {
 
 impl Stage {
     fn new() -> Self {
-        let mut cluster = Cluster::new(1);
-        let nodes: Nodes = (1..=3).map(|node| cluster.start(node, 1)).collect();
-        cluster.run(Duration::from_secs(10));
-        let leader = nodes
-            .iter()
-            .position(|it| it.observe(SHARD).unwrap().leads)
-            .unwrap();
+        let (cluster, nodes) = Cluster::running(1);
+        let leader = leader_index(&nodes, SHARD);
         let (frames, mut queue) = mpsc::channel(1);
         let replies = nodes[leader].serve_gateway(poll_fn(move |cx| queue.poll_recv(cx)).boxed());
         Self {
@@ -61,25 +52,12 @@ impl Stage {
             self.sent += 1;
             let query =
                 shard_command::Body::Query(encoding::encode(&Query::Stock { site_code }).into());
-            let commands = [query, write(&CommandBody::ForgetSessions { site_code })].map(|body| {
-                ShardCommand {
-                    correlation: self.sent,
-                    shard: SHARD.get(),
-                    time_left_ms: 60_000,
-                    body: Some(body),
-                    ..ShardCommand::default()
-                }
-            });
-            let frame = CommandFrame {
-                cluster_id: "sim".to_owned(),
-                commands: commands.into(),
-                keeps_alive: false,
-                is_behind,
-                cannot_sell: false,
-            };
+            let bodies = [query, write(&CommandBody::ForgetSessions { site_code })];
+            let mut frame = frame(SHARD, 60_000, bodies.map(|body| (self.sent, body)));
+            frame.is_behind = is_behind;
             self.frames.try_send(frame).unwrap();
             // A run ends only at a timer.
-            let env = self.cluster.executor.tasks().env(DRIVER);
+            let env = self.cluster.env();
             env.spawn("next frame", env.sleep(FRAME_INTERVAL));
             self.cluster.run(FRAME_INTERVAL);
         }

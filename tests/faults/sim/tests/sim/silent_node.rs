@@ -1,18 +1,15 @@
 //! A node that does not answer for a long time is replaced, and gets replicas again when it returns.
 
 use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::{FutureExt as _, StreamExt as _};
 use quorate_node::seams::RunningNode;
 use quorate_proto::cluster::ClusterView;
-use quorate_proto::encoding;
 use quorate_proto::ids::NodeId;
 use quorate_sim::disk::SimDisk;
 
-use crate::snapshot_install::Cluster;
-use crate::support::NODE_SILENCE_MAX;
+use crate::cluster::Cluster;
+use crate::support::{NODE_SILENCE_MAX, view_of};
 
 const SHARDS: u32 = 4;
 const SILENT: u64 = 3;
@@ -20,10 +17,8 @@ const SILENT: u64 = 3;
 /// Long enough for elections, and for the copies of all shards.
 const SETTLED: Duration = Duration::from_secs(40);
 
-pub(crate) fn view(node: &RunningNode) -> ClusterView {
-    let event = node.watch().next().now_or_never().flatten();
-    let view = event.and_then(|event| event.view).expect("a view");
-    encoding::decode("cluster view", &view).unwrap()
+fn view(node: &RunningNode) -> ClusterView {
+    view_of(node).unwrap()
 }
 
 /// The nodes with a replica of each shard.
@@ -37,8 +32,7 @@ fn hosts(view: &ClusterView) -> Vec<BTreeSet<NodeId>> {
 fn a_silent_node_is_replaced_and_returns() {
     let mut cluster = Cluster::new(SHARDS);
     cluster.disks.insert(4, SimDisk::new(4));
-    let mut nodes: Vec<Arc<RunningNode>> = (1..=4).map(|node| cluster.start(node, 1)).collect();
-    cluster.run(SETTLED);
+    let mut nodes = cluster.start_all(SETTLED);
     let silent = NodeId::new(SILENT);
     let has_replicas = |view: &ClusterView| hosts(view).iter().any(|nodes| nodes.contains(&silent));
     assert!(has_replicas(&view(&nodes[0])));
@@ -63,16 +57,15 @@ fn a_silent_node_is_replaced_and_returns() {
 #[test]
 fn moves_wait_for_their_pause_unless_a_node_is_silent() {
     let mut cluster = Cluster::new(1);
-    cluster.config.step_pause = Duration::from_secs(600);
+    cluster.setup.config.step_pause = Duration::from_secs(600);
     cluster.disks.insert(4, SimDisk::new(4));
-    let mut nodes: Vec<Arc<RunningNode>> = (1..=4).map(|node| cluster.start(node, 1)).collect();
+    let mut nodes = cluster.start_all(2 * SETTLED);
     let on_node_4 = |node: &RunningNode| {
         hosts(&view(node))
             .iter()
             .filter(|nodes| nodes.contains(&NodeId::new(4)))
             .count()
     };
-    cluster.run(2 * SETTLED);
     assert_eq!(on_node_4(&nodes[0]), 0);
     let balance = view(&nodes[0]).operations.remove(0);
     assert_eq!((balance.result, balance.silent), (None, vec![]));

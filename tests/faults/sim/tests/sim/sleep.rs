@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use quorate_node::seams::{ObservedReplica, RunningNode};
 use quorate_proto::ids::ShardId;
 
-use crate::snapshot_install::Cluster;
+use crate::cluster::*;
+use crate::support::{SHARD, leads};
 
 const SHARDS: u32 = 32;
 
@@ -32,9 +34,7 @@ fn assert_asleep(nodes: &[Arc<RunningNode>]) {
 
 #[test]
 fn idle_replicas_sleep_until_the_node_of_their_leader_dies() {
-    let mut cluster = Cluster::new(SHARDS);
-    let mut nodes: Vec<_> = (1..=3).map(|node| cluster.start(node, 1)).collect();
-    cluster.run(Duration::from_secs(10));
+    let (mut cluster, mut nodes) = Cluster::running(SHARDS);
     assert_asleep(&nodes);
 
     let (terms_before, frames_before) = (terms(&nodes), cluster.frames());
@@ -56,8 +56,10 @@ fn idle_replicas_sleep_until_the_node_of_their_leader_dies() {
     cluster.kill(index as u64 + 1);
     cluster.run(Duration::from_secs(2));
     for shard in led.map(|seen| seen.shard) {
-        let mut seen = nodes.iter().filter_map(|node| node.observe(shard));
-        assert!(seen.any(|seen| seen.leads), "shard {shard} has no leader");
+        assert!(
+            leader(&nodes, shard).is_some(),
+            "shard {shard} has no leader"
+        );
     }
     cluster.run(Duration::from_secs(1));
     assert_asleep(&nodes);
@@ -66,34 +68,28 @@ fn idle_replicas_sleep_until_the_node_of_their_leader_dies() {
 /// openraft does not see their heartbeats. The others would refuse them, so the terms do not show it.
 #[test]
 fn sleeping_followers_ask_for_no_votes() {
-    let mut cluster = Cluster::new(1);
-    let nodes: Vec<_> = (1..=3).map(|node| cluster.start(node, 1)).collect();
-    cluster.run(Duration::from_secs(10));
-    let before = cluster.vote_requests();
+    let (mut cluster, nodes) = Cluster::running(1);
+    let before = cluster.sent.vote_requests.load(Ordering::Relaxed);
     assert!(before > 0, "the leaders were elected");
     cluster.run(Duration::from_secs(20));
     assert_asleep(&nodes);
-    assert_eq!(cluster.vote_requests(), before);
+    assert_eq!(cluster.sent.vote_requests.load(Ordering::Relaxed), before);
 }
 
 /// It holds elections in vain: the others hear from the leader.
 #[test]
 fn a_leader_is_not_replaced_because_one_replica_cannot_hear_it() {
-    let mut cluster = Cluster::new(1);
-    let nodes: Vec<_> = (1..=3).map(|node| cluster.start(node, 1)).collect();
-    cluster.run(Duration::from_secs(10));
-    let shard = ShardId::new(1);
-    let leads = |node: &Arc<RunningNode>| node.observe(shard).is_some_and(|seen| seen.leads);
-    let leader = nodes.iter().position(leads).unwrap();
+    let (mut cluster, nodes) = Cluster::running(1);
+    let leader = leader_index(&nodes, SHARD);
     let deaf = (leader + 1) % nodes.len();
     let terms_before = terms(&nodes);
 
     let direction = (leader as u64 + 1, deaf as u64 + 1);
     cluster.network.cut(direction.0, direction.1);
     cluster.run(Duration::from_secs(10));
-    assert!(!nodes[deaf].observe(shard).unwrap().is_asleep);
+    assert!(!nodes[deaf].observe(SHARD).unwrap().is_asleep);
     assert_eq!(terms(&nodes), terms_before);
-    assert!(leads(&nodes[leader]));
+    assert!(leads(&nodes[leader], SHARD));
 
     cluster.network.mend(direction.0, direction.1);
     cluster.run(Duration::from_secs(5));

@@ -6,16 +6,13 @@ use futures_util::StreamExt as _;
 use futures_util::stream::unfold;
 use quorate_node::seams::RunningNode;
 use quorate_proto::command::CommandBody;
-use quorate_proto::encoding;
-use quorate_proto::ids::{ShardId, SiteCode};
-use quorate_proto::internal::{CommandFrame, ShardCommand, shard_command, shard_reply};
-use quorate_sim::executor::DRIVER;
+use quorate_proto::ids::SiteCode;
+use quorate_proto::internal::shard_reply;
 use quorate_sim::invariants::LOG_ENTRIES_MAX;
 use tokio::sync::mpsc;
 
-use crate::snapshot_install::Cluster;
-
-const SHARD: ShardId = ShardId::new(1);
+use crate::cluster::*;
+use crate::support::SHARD;
 
 /// Commands in progress at any time.
 const CALLS: usize = 8;
@@ -25,26 +22,10 @@ const SLOW_ROW: Duration = Duration::from_micros(3_500);
 
 /// Keeps the shard busy: each answered command is followed by another one.
 fn write_all_the_time(cluster: &Cluster, leader: &RunningNode) {
-    let env = cluster.executor.tasks().env(DRIVER);
+    let env = cluster.env();
     let site_code = SiteCode::parse("P-1").unwrap();
-    let command = encoding::encode(&CommandBody::ForgetSessions { site_code });
-    let frame = move |commands| CommandFrame {
-        cluster_id: "sim".to_owned(),
-        keeps_alive: false,
-        is_behind: false,
-        cannot_sell: false,
-        commands: vec![
-            ShardCommand {
-                correlation: 1,
-                shard: SHARD.get(),
-                epoch: 0,
-                time_left_ms: 60_000,
-                body: Some(shard_command::Body::Write(command.clone().into())),
-                ..ShardCommand::default()
-            };
-            commands
-        ],
-    };
+    let command = write(&CommandBody::ForgetSessions { site_code });
+    let frame = move |commands| frame(SHARD, 60_000, vec![(1, command.clone()); commands]);
     let (sender, queue) = mpsc::channel(CALLS);
     let frames = unfold(queue, |mut queue| async move {
         let frame = queue.recv().await?;
@@ -68,11 +49,8 @@ fn write_all_the_time(cluster: &Cluster, leader: &RunningNode) {
 
 #[test]
 fn a_slow_follower_does_not_make_the_log_of_its_leader_grow() {
-    let mut cluster = Cluster::new(1);
-    let nodes: Vec<_> = (1..=3).map(|node| cluster.start(node, 1)).collect();
-    cluster.run(Duration::from_secs(10));
-    let leads = |node: &RunningNode| node.observe(SHARD).is_some_and(|seen| seen.leads);
-    let leader = nodes.iter().position(|node| leads(node)).unwrap();
+    let (mut cluster, nodes) = Cluster::running(1);
+    let leader = leader_index(&nodes, SHARD);
     let slow = (leader as u64 + 1) % 3 + 1;
     cluster.disks[&slow].slow_rows(SLOW_ROW);
     write_all_the_time(&cluster, &nodes[leader]);

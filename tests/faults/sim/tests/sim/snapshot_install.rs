@@ -2,150 +2,21 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use quorate_core::keys;
-use quorate_core::version::SUPPORTED;
-use quorate_node::ClusterConfig;
-use quorate_node::seams::{RunningNode, Upkeep};
+use quorate_node::seams::RunningNode;
 use quorate_proto::ids::ShardId;
-use quorate_proto::internal::{PeerFrame, SnapshotHeader, envelope::Body};
-use quorate_proto::version::SupportedVersions;
-use quorate_sim::coverage::Coverage;
-use quorate_sim::disk::{Crash, SimDisk};
-use quorate_sim::executor::{DRIVER, Executor};
-use quorate_sim::net::peers::{MessageObserver, NodeCalls};
-use quorate_sim::net::{Network, NetworkConditions, ProcessId};
-use quorate_sim::plan::START_UNIX_MS;
-use quorate_sim::prng::Prng;
+use quorate_sim::disk::SimDisk;
 
-use crate::support::{self, start_with_upkeep};
-
-const CALM: NetworkConditions = NetworkConditions {
-    delay_min: Duration::from_micros(100),
-    delay_max: Duration::from_millis(1),
-    late_per_mille: 0,
-    late_max: Duration::from_millis(1),
-    repeated_per_mille: 0,
-};
+use crate::cluster::Cluster;
 
 /// The node whose disk is replaced and then fails.
 const VICTIM: u64 = 3;
 
-/// Counts the frames between nodes.
-#[derive(Default)]
-struct Frames {
-    all: AtomicU64,
-    /// Messages in them that ask for a vote, or whether there would be one.
-    vote_requests: AtomicU64,
-}
-
-impl MessageObserver for Frames {
-    fn frame(&self, _: ProcessId, frame: &PeerFrame) {
-        self.all.fetch_add(1, Ordering::Relaxed);
-        for envelope in &frame.envelopes {
-            if let Some(Body::Vote(_) | Body::PreVote(_)) = envelope.body {
-                self.vote_requests.fetch_add(1, Ordering::Relaxed);
-            }
-        }
-    }
-
-    fn snapshot(&self, _: ProcessId, _: &SnapshotHeader) {}
-}
-
-/// Three nodes that stay down when they stop.
-pub(crate) struct Cluster {
-    pub(crate) executor: Executor,
-    pub(crate) network: Network,
-    pub(crate) disks: BTreeMap<u64, Arc<SimDisk>>,
-    pub(crate) config: ClusterConfig,
-    pub(crate) upkeep: Upkeep,
-    frames: Arc<Frames>,
-}
-
-impl Cluster {
-    pub(crate) fn new(shards: u32) -> Self {
-        let executor = Executor::new(1, START_UNIX_MS);
-        let network = Network::new(executor.tasks().env(DRIVER), Prng::new(1), CALM);
-        let disks = (1..=3).map(|node| (node, SimDisk::new(node)));
-        Self {
-            executor,
-            network,
-            disks: disks.collect(),
-            config: support::cluster(shards),
-            upkeep: support::upkeep(),
-            frames: Arc::default(),
-        }
-    }
-
-    /// Frames that the nodes have sent to each other.
-    pub(crate) fn frames(&self) -> u64 {
-        self.frames.all.load(Ordering::Relaxed)
-    }
-
-    /// How often a replica has asked another one for its vote, or whether it would get it.
-    pub(crate) fn vote_requests(&self) -> u64 {
-        self.frames.vote_requests.load(Ordering::Relaxed)
-    }
-
-    pub(crate) fn start(&mut self, node: u64, incarnation: u64) -> Arc<RunningNode> {
-        self.start_build(node, incarnation, SUPPORTED)
-    }
-
-    /// Starts a node as a build that supports these cluster versions.
-    pub(crate) fn start_build(
-        &mut self,
-        node: u64,
-        incarnation: u64,
-        supported: SupportedVersions,
-    ) -> Arc<RunningNode> {
-        let env = self.executor.tasks().env(node);
-        self.network.up(node, env, None);
-        let calls = NodeCalls {
-            network: self.network.clone(),
-            here: node,
-            addresses: support::addresses(),
-            observer: Arc::clone(&self.frames) as _,
-            coverage: Coverage::default(),
-        };
-        let disk = &self.disks[&node];
-        let starting = start_with_upkeep(
-            &self.executor,
-            disk,
-            (node, incarnation),
-            Arc::new(calls),
-            self.config.clone(),
-            supported,
-            self.upkeep,
-        );
-        self.run(Duration::from_millis(200));
-        let started = starting.lock().unwrap().take().unwrap();
-        self.network.serves(node, Arc::clone(&started));
-        started
-    }
-
-    /// Kills the process; its writes are kept.
-    pub(crate) fn kill(&mut self, node: u64) {
-        self.crash(node, Crash::Process);
-    }
-
-    pub(crate) fn crash(&mut self, node: u64, how: Crash) {
-        self.disks[&node].crash(how);
-        self.executor.tasks().kill(node);
-        self.network.down(node, false);
-    }
-
-    pub(crate) fn run(&mut self, duration: Duration) {
-        self.executor.run_for(duration).unwrap();
-    }
-}
-
 /// A cluster in which [`VICTIM`] is about to receive snapshots, and the disk and process of that node.
 fn restarted_with_an_empty_disk() -> (Cluster, Arc<SimDisk>, Arc<RunningNode>) {
-    let mut cluster = Cluster::new(1);
-    let nodes: Vec<_> = (1..=3).map(|node| cluster.start(node, 1)).collect();
-    cluster.run(Duration::from_secs(10));
+    let (mut cluster, nodes) = Cluster::running(1);
     drop(nodes);
 
     let disk = Arc::clone(&cluster.disks[&VICTIM]);

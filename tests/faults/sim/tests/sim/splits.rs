@@ -5,16 +5,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_core::keys;
-use quorate_proto::cluster::SettingChange;
 use quorate_proto::ids::{NodeId, RingPosition, ShardId};
 use quorate_proto::operation::{OperationKind, ShardSplit};
 use quorate_sim::disk::Crash;
-use quorate_sim::executor::DRIVER;
+use quorate_sim::faults::start_of;
 use quorate_sim::point_of_sale::site_code;
 
-use crate::dead_shard::{leader, put_program, sell};
-use crate::snapshot_install::Cluster;
-use crate::unknown_entry::Nodes;
+use crate::cluster::*;
 
 const OLD: ShardId = ShardId::new(1);
 const NEW: ShardId = ShardId::new(2);
@@ -34,8 +31,7 @@ const STEP: Duration = Duration::from_micros(50);
 /// Three nodes with one shard, which node 1 leads, and with sales on both sides of the split.
 pub(crate) fn with_sales() -> (Cluster, Nodes) {
     let mut cluster = Cluster::new(1);
-    let nodes: Nodes = (1..=3).map(|node| cluster.start(node, 1)).collect();
-    cluster.run(SETTLED / 2);
+    let nodes = cluster.start_all(SETTLED / 2);
     put_program(&mut cluster, &nodes);
     sell(&mut cluster, &nodes, 90..110, site_code(0));
     assert!(nodes[0].observe(OLD).unwrap().leads);
@@ -44,19 +40,40 @@ pub(crate) fn with_sales() -> (Cluster, Nodes) {
 
 pub(crate) fn start(cluster: &Cluster, nodes: &Nodes, kind: OperationKind) {
     let leader = Arc::clone(leader(nodes, ShardId::SYSTEM).unwrap());
-    let change = SettingChange::StartOperation {
-        kind,
-        operator: "operator".to_owned(),
-        dry_run: false,
-    };
-    cluster
-        .executor
-        .tasks()
-        .env(DRIVER)
-        .spawn("operator", async move {
-            // The tests look at the replicas instead.
-            let _ = leader.change_setting(change).await;
+    cluster.env().spawn("operator", async move {
+        // The tests look at the replicas instead.
+        let _ = leader.change_setting(start_of(kind)).await;
+    });
+}
+
+/// Begins an operation, and stops after so many writes to any disk. Returns whether the `new` shard has a leader by then.
+pub(crate) fn operate_for(
+    cluster: &mut Cluster,
+    nodes: &Nodes,
+    (kind, new): (OperationKind, ShardId),
+    writes: usize,
+) -> bool {
+    start(cluster, nodes, kind);
+    let written = |cluster: &Cluster| [1, 2, 3].map(|node| cluster.disks[&node].written());
+    let is_finished = || leader(nodes, new).is_some();
+    for _ in 0..writes {
+        let before = written(cluster);
+        run_until(cluster, |cluster| {
+            written(cluster) != before || is_finished()
         });
+    }
+    is_finished()
+}
+
+/// Cuts the power of all nodes, and starts them again.
+pub(crate) fn cut_power(cluster: &mut Cluster) -> Nodes {
+    (1..=3).for_each(|node| cluster.crash(node, Crash::Power));
+    cluster.start_all(SETTLED / 2)
+}
+
+fn transfer_to(node: u64) -> OperationKind {
+    let (shard, to) = (OLD, NodeId(node));
+    OperationKind::TransferLeader { shard, to }
 }
 
 pub(crate) fn run_until(cluster: &mut Cluster, holds: impl Fn(&Cluster) -> bool) {
@@ -109,9 +126,8 @@ fn an_idle_shard_uses_a_restarted_node_without_a_pause() {
 #[test]
 fn there_is_a_pause_before_each_split() {
     let mut cluster = Cluster::new(1);
-    cluster.config.step_pause = SETTLED;
-    let nodes: Nodes = (1..=3).map(|node| cluster.start(node, 1)).collect();
-    cluster.run(SETTLED / 2);
+    cluster.setup.config.step_pause = SETTLED;
+    let nodes = cluster.start_all(SETTLED / 2);
     start(&cluster, &nodes, OperationKind::SplitUntil { shards: 3 });
     cluster.run(SETTLED / 2);
     for data_shards in 1..=3 {
@@ -124,21 +140,8 @@ fn there_is_a_pause_before_each_split() {
 fn a_power_cut_of_all_nodes_at_any_step_loses_nothing() {
     for writes in 0.. {
         let (mut cluster, nodes) = with_sales();
-        start(&cluster, &nodes, SPLIT);
-        let hashes = |cluster: &Cluster| [1, 2, 3].map(|node| cluster.disks[&node].written());
-        let is_finished = || leader(&nodes, NEW).is_some();
-        for _ in 0..writes {
-            let before = hashes(&cluster);
-            run_until(&mut cluster, |cluster| {
-                hashes(cluster) != before || is_finished()
-            });
-        }
-        let was_finished = is_finished();
-        for node in 1..=3 {
-            cluster.crash(node, Crash::Power);
-        }
-        let nodes: Nodes = (1..=3).map(|node| cluster.start(node, 1)).collect();
-        cluster.run(SETTLED / 2);
+        let was_finished = operate_for(&mut cluster, &nodes, (SPLIT, NEW), writes);
+        let nodes = cut_power(&mut cluster);
         start(&cluster, &nodes, SPLIT);
         assert_split(&mut cluster, &nodes);
         if was_finished {
@@ -219,14 +222,7 @@ fn leaders_are_spread_after_a_split_and_return_after_a_restart() {
     cluster.run(BALANCED);
     assert_eq!(led(&nodes), [1, 1, 1]);
 
-    start(
-        &cluster,
-        &nodes,
-        OperationKind::TransferLeader {
-            shard: OLD,
-            to: NodeId(1),
-        },
-    );
+    start(&cluster, &nodes, transfer_to(1));
     cluster.run(BALANCED);
     assert_eq!(led(&nodes)[0], 2, "the operator's choice stays");
 }
@@ -236,14 +232,7 @@ fn leaders_are_spread_after_a_split_and_return_after_a_restart() {
 fn a_node_that_has_never_led_takes_over_without_an_election_timeout() {
     let (mut cluster, nodes) = with_sales();
     for to in [2, 3, 1, 2] {
-        start(
-            &cluster,
-            &nodes,
-            OperationKind::TransferLeader {
-                shard: OLD,
-                to: NodeId(to),
-            },
-        );
+        start(&cluster, &nodes, transfer_to(to));
         cluster.run(Duration::from_millis(100));
         assert!(
             nodes[to as usize - 1].observe(OLD).unwrap().leads,

@@ -1,4 +1,4 @@
-//! Starts single nodes, whose peers are real or scripted.
+//! Starts single nodes, whose peers are scripted.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
@@ -8,126 +8,179 @@ use futures_util::future::{BoxFuture, ready};
 use futures_util::stream::{BoxStream, unfold};
 use futures_util::{FutureExt as _, StreamExt as _};
 use quorate_core::version::SUPPORTED;
+use quorate_core::{codec, keys};
 use quorate_node::seams::{
-    AddressBook, Calls, NodeParts, PeerUnreachable, RunningNode, SystemError, Upkeep,
+    Calls, Engine, PeerUnreachable, RowOp, RunningNode, SystemError, Upkeep,
 };
-use quorate_node::{ClusterConfig, InitialNode, Purpose, ShardLimits};
-use quorate_proto::cluster::{ClusterView, SystemCommand, SystemOutcome};
+use quorate_proto::cluster::{ClusterView, NodeInfo, ShardInfo, SystemCommand, SystemOutcome};
 use quorate_proto::encoding;
-use quorate_proto::ids::NodeId;
+use quorate_proto::ids::{Epoch, NodeId, ReplicaId, ShardId};
 use quorate_proto::internal::{
-    CallBackResponse, ClusterEvent, DeliverStockRequest, DeliverStockResponse, NodeProcess,
-    PeerFrame, SnapshotFrame, SnapshotReply,
+    AwaitMergeRequest, AwaitMergeResponse, CallBackResponse, ClusterEvent, CompareSalesRequest,
+    CompareSalesResponse, DeliverStockRequest, DeliverStockResponse, NodeProcess, PeerFrame,
+    SnapshotFrame, SnapshotReply,
 };
-use quorate_proto::version::SupportedVersions;
-use quorate_sim::disk::SimDisk;
+use quorate_proto::ring::even_split;
+use quorate_proto::storage::{HostedReplica, LogEntry, LogId, log_entry::Payload};
+use quorate_sim::disk::{Crash, SimDisk};
 use quorate_sim::executor::Executor;
+use quorate_sim::plain::{Setup, Starting};
 use tokio::sync::watch;
 
-/// Nodes 1 to 3 found the cluster. Others may join.
+/// Nodes 1 to 3 found the cluster, and have the system shard. Others may join.
 const FOUNDERS: u64 = 3;
 const NODES: u64 = 5;
+/// A node that is no founder.
+pub(crate) const NODE: u64 = 4;
+/// The first data shard.
+pub(crate) const SHARD: ShardId = ShardId::new(1);
 
 /// After this time, a node is replaced if there are enough others.
 pub(crate) const NODE_SILENCE_MAX: Duration = Duration::from_secs(20);
 
-pub(crate) fn cluster(shards: u32) -> ClusterConfig {
-    let node = |id: u64| InitialNode {
-        node_id: NodeId::new(id),
-        address: format!("node-{id}:1"),
-        zone: format!("zone-{id}"),
-    };
-    ClusterConfig {
-        cluster_id: "sim".to_owned(),
-        shards,
-        initial_nodes: (1..=FOUNDERS).map(node).collect(),
-        purpose: Purpose::Production,
-        clock: None,
-        node_silence_max: Some(NODE_SILENCE_MAX),
-        step_pause: Duration::ZERO,
-        first_goal: Default::default(),
-        shard_limits: ShardLimits::default(),
-    }
-}
-
-/// The addresses of all nodes, which never change.
-pub(crate) fn addresses() -> Arc<AddressBook> {
-    AddressBook::new((1..=NODES).map(|node| (NodeId::new(node), format!("node-{node}:1"))))
-}
-
-/// Holds a node once it has started.
-pub(crate) type Slot = Arc<Mutex<Option<Arc<RunningNode>>>>;
-
-/// Starts a node on its disk. The initial nodes are always started as founders. A node that cannot start panics.
-pub(crate) fn start(
-    executor: &Executor,
-    disk: &SimDisk,
-    disk_of: (u64, u64),
-    calls: Arc<dyn Calls>,
-) -> Slot {
-    start_with(executor, disk, disk_of, calls, cluster(1), SUPPORTED)
-}
-
-/// The same in this cluster, as a build that supports these cluster versions.
-pub(crate) fn start_with(
-    executor: &Executor,
-    disk: &SimDisk,
-    disk_of: (u64, u64),
-    calls: Arc<dyn Calls>,
-    cluster: ClusterConfig,
-    supported: SupportedVersions,
-) -> Slot {
-    start_with_upkeep(executor, disk, disk_of, calls, cluster, supported, upkeep())
-}
-
 /// Logs are purged at once, so that a new replica needs a snapshot.
-pub(crate) fn upkeep() -> Upkeep {
-    Upkeep {
+pub(crate) fn setup(shards: u32) -> Setup {
+    let mut setup = Setup::new(FOUNDERS, shards);
+    setup.nodes = NODES;
+    setup.config.node_silence_max = Some(NODE_SILENCE_MAX);
+    setup.upkeep = Upkeep {
         flush_interval: Duration::from_millis(500),
         flush_entries: 1,
         log_keep_time: Duration::ZERO,
         log_keep_entries: 0,
         follower_lag_entries: 500,
         ..Upkeep::default()
+    };
+    setup
+}
+
+/// The machine of one node, whose peers are scripted.
+pub(crate) struct Machine {
+    pub(crate) executor: Executor,
+    pub(crate) disk: Arc<SimDisk>,
+    pub(crate) setup: Setup,
+    node: u64,
+}
+
+impl Machine {
+    pub(crate) fn new(node: u64, seed: u64, start_unix_ms: i64) -> Self {
+        Self {
+            executor: Executor::new(seed, start_unix_ms),
+            disk: SimDisk::new(seed),
+            setup: setup(1),
+            node,
+        }
+    }
+
+    /// Starts the node, and lets no time pass.
+    pub(crate) fn launch(&self, peers: &Arc<Peers>) -> Starting {
+        self.setup
+            .start(&self.executor, &self.disk, (self.node, 1), peers.clone())
+    }
+
+    /// Starts the node and waits until it runs.
+    pub(crate) fn start(&mut self, peers: &Arc<Peers>) -> Arc<RunningNode> {
+        let mut starting = self.launch(peers);
+        self.until(|| !starting.is_empty());
+        starting.try_recv().unwrap()
+    }
+
+    pub(crate) fn run(&mut self, duration: Duration) {
+        self.executor.run_for(duration).unwrap();
+    }
+
+    pub(crate) fn until(&mut self, holds: impl Fn() -> bool) {
+        let deadline = self.executor.now() + Duration::from_secs(10);
+        while !holds() {
+            assert!(self.executor.now() < deadline, "not within ten seconds");
+            self.run(Duration::from_millis(1));
+        }
+    }
+
+    pub(crate) fn crash(&self, how: Crash) {
+        self.disk.crash(how);
+        self.executor.tasks().kill(self.node);
+    }
+
+    /// Writes to the log while the node is down.
+    pub(crate) fn write_log(&self, rows: Vec<RowOp>) {
+        write_log(&*self.disk.open(self.executor.tasks().env(self.node)), rows);
     }
 }
 
-/// The same with this upkeep.
-pub(crate) fn start_with_upkeep(
-    executor: &Executor,
-    disk: &SimDisk,
-    (node, incarnation): (u64, u64),
-    calls: Arc<dyn Calls>,
-    cluster: ClusterConfig,
-    supported: SupportedVersions,
-    upkeep: Upkeep,
-) -> Slot {
-    let env = executor.tasks().env(node);
-    let env = cluster.clock.map_or(env.clone(), |it| env.on_set_clock(it));
-    let parts = NodeParts {
-        node: NodeId::new(node),
-        advertise: format!("node-{node}:1"),
-        zone: format!("zone-{node}"),
-        incarnation,
-        disk_secret: [node as u8; 32],
-        founding: node <= FOUNDERS,
-        supported,
-        engine: disk.open(env.clone()),
-        calls,
-        addresses: addresses(),
-        upkeep,
-        env: env.clone(),
-        cluster,
-        tracer: Default::default(),
+pub(crate) fn write_log(engine: &dyn Engine, rows: Vec<RowOp>) {
+    let written = engine.write_log(rows, false).now_or_never();
+    written.expect("nothing is synced").unwrap();
+}
+
+/// The row of an entry that this replica has written as the leader of a term.
+pub(crate) fn entry_row(
+    shard: ShardId,
+    (term, leader_replica): (u64, u64),
+    index: u64,
+    payload: Payload,
+) -> RowOp {
+    let entry = LogEntry {
+        log_id: Some(LogId {
+            term,
+            leader_replica,
+            index,
+        }),
+        payload: Some(payload),
     };
-    let slot = Slot::default();
-    let started = Arc::clone(&slot);
-    env.spawn("start", async move {
-        let node = RunningNode::start(parts).await;
-        let node = node.unwrap_or_else(|error| panic!("{error}"));
-        *started.lock().unwrap() = Some(node);
-    });
-    slot
+    RowOp::Put(keys::raft::entry(shard, index), codec::seal(&entry))
+}
+
+/// The row that says which replica of a shard a node has.
+pub(crate) fn replica_row(shard: ShardId, replica: u64) -> RowOp {
+    let record = HostedReplica {
+        replica,
+        ..HostedReplica::default()
+    };
+    RowOp::Put(keys::raft::replica(shard), codec::seal(&record))
+}
+
+pub(crate) fn leads(node: &RunningNode, shard: ShardId) -> bool {
+    node.observe(shard).is_some_and(|seen| seen.leads)
+}
+
+/// The view that a node sends to subscribers.
+pub(crate) fn view_of(node: &RunningNode) -> Option<ClusterView> {
+    let view = node.watch().next().now_or_never()??.view?;
+    Some(encoding::decode("cluster view", &view).unwrap())
+}
+
+pub(crate) fn view_version(node: &RunningNode) -> Option<u64> {
+    Some(view_of(node)?.version)
+}
+
+/// A view with `shards` data shards, each with these replicas and their nodes. Replica 1 forms the groups.
+pub(crate) fn view(version: u64, shards: u32, replicas: &[(u64, u64)]) -> ClusterView {
+    let place = |&(replica, node): &(u64, u64)| (ReplicaId::new(replica), NodeId::new(node));
+    let hosts = (1..=3).map(|id| place(&(id, id))).collect();
+    let system = ShardInfo::new(ShardId::SYSTEM, None, Epoch(0), hosts);
+    let replicas: Vec<_> = replicas.iter().map(place).collect();
+    let data = (1..)
+        .zip(even_split(shards))
+        .map(|(shard, range)| ShardInfo {
+            forming: Some(ReplicaId(1)),
+            ..ShardInfo::new(ShardId(shard), Some(range), Epoch(1), replicas.clone())
+        });
+    let node = |id| NodeInfo {
+        id: NodeId::new(id),
+        incarnation: 1,
+        address: format!("node-{id}:1"),
+        zone: format!("zone-{id}"),
+        supported: SUPPORTED,
+    };
+    ClusterView {
+        version,
+        cluster_id: "sim".to_owned(),
+        nodes: (1..=5).map(node).collect(),
+        shards: std::iter::once(system).chain(data).collect(),
+        cluster_version: SUPPORTED.last,
+        ..ClusterView::default()
+    }
 }
 
 /// How peers answer a proposal to the system shard.
@@ -152,6 +205,13 @@ impl Peers {
             proposals,
             views: Mutex::default(),
         })
+    }
+
+    /// Peers that accept proposals, of which one sends this view.
+    pub(crate) fn with_view(node: u64, view: ClusterView) -> Arc<Self> {
+        let peers = Self::new(Proposals::Accepted);
+        peers.publish(node, view);
+        peers
     }
 
     /// The founders of a new cluster, which answer that they have no view.
@@ -247,6 +307,22 @@ impl Calls for Peers {
             Some((event, views))
         });
         ready(Ok(events.boxed())).boxed()
+    }
+
+    fn await_merge(
+        &self,
+        node: NodeId,
+        _: AwaitMergeRequest,
+    ) -> BoxFuture<'static, Result<AwaitMergeResponse, PeerUnreachable>> {
+        unreachable(node)
+    }
+
+    fn compare_sales(
+        &self,
+        node: NodeId,
+        _: CompareSalesRequest,
+    ) -> BoxFuture<'static, Result<CompareSalesResponse, PeerUnreachable>> {
+        unreachable(node)
     }
 
     fn deliver_stock(

@@ -1,19 +1,15 @@
 //! A committed entry that no replica can apply, as after a start of older programs.
 
-use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::FutureExt as _;
-use quorate_core::{codec, keys};
-use quorate_node::seams::{LogPosition, RowOp, RunningNode};
+use quorate_node::seams::LogPosition;
 use quorate_proto::ids::ShardId;
-use quorate_proto::storage::{Command, LogEntry, LogId, log_entry};
+use quorate_proto::storage::{Command, log_entry::Payload};
 
-use crate::snapshot_install::Cluster;
+use crate::cluster::*;
+use crate::support::*;
 
 const SHARDS: [ShardId; 2] = [ShardId::SYSTEM, ShardId(1)];
-
-pub(crate) type Nodes = Vec<Arc<RunningNode>>;
 
 /// The end of the shard's log, once all replicas have applied the same entries.
 fn end_of_log(nodes: &Nodes, shard: ShardId) -> Option<LogPosition> {
@@ -36,9 +32,7 @@ fn restart(cluster: &mut Cluster, nodes: Nodes, change: impl Fn(&Cluster, u64)) 
     for node in 1..=3 {
         change(cluster, node);
     }
-    let nodes = (1..=3).map(|node| cluster.start(node, 1)).collect();
-    cluster.run(Duration::from_secs(20));
-    nodes
+    cluster.start_all(Duration::from_secs(20))
 }
 
 /// Restarts all nodes with an entry at the end of the shard's log that no replica can apply. Returns its index.
@@ -55,23 +49,14 @@ pub(crate) fn add_unknown_entry(
     }
     let end = end.unwrap();
     let index = end.index + 1;
-    let entry = LogEntry {
-        log_id: Some(LogId {
-            term: end.term,
-            leader_replica: end.leader,
-            index,
-        }),
-        payload: Some(log_entry::Payload::Normal(Command {
-            version: 1,
-            body: "from the future".into(),
-        })),
-    };
+    let unknown = Payload::Normal(Command {
+        version: 1,
+        body: "from the future".into(),
+    });
+    let row = entry_row(shard, (end.term, end.leader), index, unknown);
     let nodes = restart(cluster, nodes, |cluster, node| {
-        let row = RowOp::Put(keys::raft::entry(shard, index), codec::seal(&entry));
         let env = cluster.executor.tasks().env(node);
-        let engine = cluster.disks[&node].open(env);
-        let written = engine.write_log(vec![row], false).now_or_never();
-        written.expect("nothing is synced").unwrap();
+        write_log(&*cluster.disks[&node].open(env), vec![row.clone()]);
     });
     (nodes, index)
 }
@@ -82,8 +67,10 @@ fn closed(nodes: &Nodes, shard: ShardId) -> Vec<Option<String>> {
         assert_eq!(node.failed(), None);
     }
     let other = SHARDS.into_iter().find(|other| *other != shard).unwrap();
-    let leads = |node: &Arc<RunningNode>| node.observe(other).is_some_and(|seen| seen.leads);
-    assert!(nodes.iter().any(leads), "shard {other} has no leader");
+    assert!(
+        leader(nodes, other).is_some(),
+        "shard {other} has no leader"
+    );
     let replicas = nodes.iter().map(|node| node.observe(shard).unwrap());
     replicas.map(|seen| seen.failure).collect()
 }
@@ -91,9 +78,7 @@ fn closed(nodes: &Nodes, shard: ShardId) -> Vec<Option<String>> {
 #[test]
 fn an_entry_that_cannot_be_applied_closes_its_shard_and_no_node() {
     for shard in SHARDS {
-        let mut cluster = Cluster::new(1);
-        let nodes: Nodes = (1..=3).map(|node| cluster.start(node, 1)).collect();
-        cluster.run(Duration::from_secs(10));
+        let (mut cluster, nodes) = Cluster::running(1);
         let (nodes, index) = add_unknown_entry(&mut cluster, nodes, shard);
         let first = closed(&nodes, shard);
         let expected = format!("cannot apply entry {index}: ");

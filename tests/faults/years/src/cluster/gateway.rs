@@ -48,6 +48,15 @@ impl Cluster {
         self.apply(self.home(who.1), command)
     }
 
+    /// The same for a command whose outcome must be of this kind.
+    pub(crate) fn decide<T>(&mut self, who: Who, command: CommandBody) -> Checked<T>
+    where
+        T: TryFrom<Outcome, Error: std::fmt::Debug>,
+    {
+        let outcome = self.write_about(who, command)?;
+        outcome.try_into().map_err(Failure::unexpected)
+    }
+
     pub(crate) fn read_about(&mut self, who: Who, query: &Query) -> Checked<Answer> {
         let answer = self.answer(self.home(who.1), query)?;
         if !matches!(&answer, Answer::Error(error) if error.kind == CommandErrorKind::NotCopied) {

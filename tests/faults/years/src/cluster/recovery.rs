@@ -23,10 +23,8 @@ impl Cluster {
         let mut new = Self::found(self.view.cluster_version, shards, self.now_ms)?;
         new.entries = self.entries;
         new.change_setting(SettingChange::BeginRestore { backup })?;
-        let mut redistribution = Redistribution::new(
-            new.shards.iter().map(|(id, shard)| (*id, shard.range)),
-            new.view.cluster_version,
-        );
+        let mut redistribution =
+            Redistribution::new(new.shards.iter().map(|(id, shard)| (*id, shard.range)));
         let mut placed = Vec::new();
         for (key, value) in self.shards.values().flat_map(|shard| &shard.rows) {
             redistribution

@@ -72,12 +72,7 @@ impl World {
             add(&mut payments, sums, 1);
         }
         add(&mut payments, &goods, -1);
-        self.expect(
-            Check::Payment,
-            "payments less goods",
-            payments,
-            Ok(Sums::new()),
-        )
+        self.expect_empty(Check::Payment, "payments less goods", payments)
     }
 
     /// The statements of these sites must say that they may have lost sales from this instant on. Only that shows a sale which
@@ -100,12 +95,7 @@ impl World {
                     .any(|it| it.has_product(stock.1));
                 let day = date_of(self.model.zone.day(from_ms) + i64::from(!is_sold));
                 let is_marked = line.recheck_from.is_some_and(|it| it.date() <= day);
-                self.expect(
-                    Check::Mark,
-                    ("the loss is marked", line),
-                    is_marked,
-                    Ok(true),
-                )?;
+                self.ensure(Check::Mark, ("the loss is marked", line), is_marked)?;
             }
         }
         Ok(())
@@ -151,11 +141,7 @@ impl World {
 
     /// What was handed over, without the sales that a marked loss has taken from sites and records alike.
     fn goods(&self) -> Sums {
-        let products = self
-            .model
-            .programs
-            .iter()
-            .flat_map(|it| &it.scheme().products);
+        let products = self.model.products();
         let products: BTreeMap<_, _> = products.map(|it| (it.name, it)).collect();
         let in_steps = |((site, product), thousandths)| {
             let stock = (translate::site_key(site), translate::product_id(product));

@@ -51,12 +51,7 @@ impl World {
         }
         self.deliver_and_compare()?;
         let set_aside = self.cluster.gather::<SetAsideRecord>(Query::SetAside)?;
-        self.expect(
-            Check::Apply,
-            "records that are set aside",
-            set_aside,
-            Ok(Vec::new()),
-        )?;
+        self.expect_empty(Check::Apply, "records that are set aside", set_aside)?;
         self.compare_stock()?;
         self.compare_statements()?;
         self.compare_erased_days()?;
@@ -97,11 +92,7 @@ impl World {
 
     /// These sites have lost deliveries since this instant. An operator can have their sums booked, but not their single sales listed.
     pub(super) fn doubt_lists(&mut self, sites: &[usize], since_ms: i64) {
-        let holders = self
-            .model
-            .programs
-            .iter_mut()
-            .flat_map(|it| &mut it.holders);
+        let holders = self.model.holders_mut();
         // A change of any sale can lower the flags of others.
         for holder in holders.filter(|it| it.last_named_ms >= since_ms - 3 * DAY_MS) {
             for sale in holder
@@ -151,12 +142,7 @@ impl World {
         for (place, (found, expected)) in self.stock_moved(&verification) {
             self.expect(Check::Stock, place, found, Ok(expected))?;
         }
-        self.expect(
-            Check::Verify,
-            "contradictions",
-            verification.contradictions,
-            Ok(Vec::new()),
-        )?;
+        self.expect_empty(Check::Verify, "contradictions", verification.contradictions)?;
         for ((_, product), (stock, offset)) in verification.stock {
             self.expect(
                 Check::Verify,
@@ -175,15 +161,10 @@ impl World {
     ) -> BTreeMap<(usize, &'static str), (i64, i64)> {
         let (expected, mut moved) = (self.model.stock_moved(), BTreeMap::new());
         // The last program that has a product says what its steps are.
-        for product in self
-            .model
-            .programs
-            .iter()
-            .flat_map(|it| &it.scheme().products)
-        {
+        for product in self.model.products() {
             for site in 0..SITES {
                 let key = (
-                    SiteKey::of(&translate::site_code(site)),
+                    translate::site_key(site),
                     translate::product_id(product.name),
                 );
                 let found = verification

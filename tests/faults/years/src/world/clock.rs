@@ -41,12 +41,7 @@ impl World {
             )?;
         }
         let day = self.today();
-        for holder in self
-            .model
-            .programs
-            .iter_mut()
-            .flat_map(|it| &mut it.holders)
-        {
+        for holder in self.model.holders_mut() {
             holder.date_back(corrected_ms, day);
         }
         // Some holders return before the sweep reaches them.

@@ -254,11 +254,10 @@ impl World {
         let mut surplus: Listed = changes.collect();
         add(&mut surplus, self.columns.listed.clone(), 1);
         add(&mut surplus, listed.clone(), -1);
-        self.expect(
+        self.expect_empty(
             Check::Column,
             "unsettled and irregular, less what is listed",
             surplus,
-            Ok(Listed::new()),
         )?;
         (self.columns.read, self.columns.listed) = (read, listed);
         if self.columns.first_day < self.today() - 200 {

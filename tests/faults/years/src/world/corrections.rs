@@ -11,7 +11,7 @@ use super::{SITES, World};
 use crate::{
     cluster::Who,
     excuse::Excuse,
-    failure::{Check, Checked, Failure},
+    failure::{Check, Checked},
     model::{DAY_MS, RETENTION_MS, RequestNumber, Sale},
     translate::{self, program_id, request_id},
 };
@@ -135,10 +135,7 @@ impl World {
             claims: translate::CLAIMS,
             lines: products.zip(quantities.iter().copied()).collect(),
         };
-        let outcome = self
-            .cluster
-            .write_about(who, CommandBody::SettleSale(command))?;
-        let outcome = SettleOutcome::try_from(outcome).map_err(Failure::unexpected)?;
+        let outcome: SettleOutcome = self.cluster.decide(who, CommandBody::SettleSale(command))?;
         self.note(|| {
             format!(
                 "settle {} {who:?} as {quantities:?} by {site:?}: {:?}",
@@ -230,10 +227,7 @@ impl World {
             by: by(site),
             claims: translate::CLAIMS,
         };
-        let outcome = self
-            .cluster
-            .write_about(who, CommandBody::VoidSale(command))?;
-        let outcome = VoidOutcome::try_from(outcome).map_err(Failure::unexpected)?;
+        let outcome: VoidOutcome = self.cluster.decide(who, CommandBody::VoidSale(command))?;
         self.note(|| format!("void {sale} {who:?} by {site:?}: {:?}", outcome.refused));
         Ok(outcome)
     }

@@ -82,13 +82,6 @@ impl World {
         }
     }
 
-    /// Before cluster version 7, a restore does not carry over what was erased unread.
-    pub(super) fn forgive_hidden_gap(&mut self) {
-        if self.feed.cursor.complete_ms() <= Some(self.now_ms() - KEPT_MS) {
-            self.feed.complete_after = self.last_request;
-        }
-    }
-
     fn switch_feed(&mut self) -> Checked {
         let is_on = self.feed.is_on;
         self.feed.complete_after = self.last_request;
@@ -125,12 +118,7 @@ impl World {
                     .wrong_times
                     .iter()
                     .any(|it| it.contains(&erased_ms));
-            self.expect(
-                Check::ErasedEarly,
-                "events of the feed were due",
-                is_due,
-                Ok(true),
-            )?;
+            self.ensure(Check::ErasedEarly, "events of the feed were due", is_due)?;
             self.feed.complete_after = self.last_request;
         }
         self.feed.cursor.positions.insert(shard, page.through);
@@ -148,11 +136,10 @@ impl World {
         let is_new = known.is_none();
         let is_right =
             known.is_none_or(|(first, restores)| first == *event && restores < self.feed.restores);
-        self.expect(
+        self.ensure(
             Check::Feed,
             ("this event is new, or the same as before a restore", event),
             is_right,
-            Ok(true),
         )?;
         if let (true, FeedEntry::Sale { lines, .. }) = (is_new, &event.entry) {
             for row in lines {
@@ -229,11 +216,7 @@ impl World {
         let read = self.feed.sums.len();
         self.feed.sums.retain(|(number, ..), _| *number > after);
         self.skip(Check::Feed, Excuse::BeforeGap, read - self.feed.sums.len());
-        let products = self
-            .model
-            .programs
-            .iter()
-            .flat_map(|it| &it.scheme().products);
+        let products = self.model.products();
         let products: BTreeMap<_, _> = products
             .map(|it| (translate::product_id(it.name), it))
             .collect();

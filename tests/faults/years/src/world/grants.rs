@@ -117,10 +117,7 @@ impl World {
             lines.iter().map(line).collect(),
             translate::correction().case_number,
         );
-        let outcome = self
-            .cluster
-            .write_about(who, CommandBody::GiveGrant(command))?;
-        outcome.try_into().map_err(Failure::unexpected)
+        self.cluster.decide(who, CommandBody::GiveGrant(command))
     }
 
     /// Each product has the verdict on its smallest sale, and that sale is possible at its date.

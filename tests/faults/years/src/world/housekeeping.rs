@@ -36,10 +36,7 @@ impl World {
         } else {
             self.random.random_range(0..23)
         };
-        let day_ms = self
-            .model
-            .zone
-            .start_ms(self.model.zone.day(self.now_ms()) + days);
+        let day_ms = self.model.zone.start_ms(self.today() + days);
         let until_ms = day_ms + hour * HOUR_MS + self.random.random_range(0..HOUR_MS);
         if self.loss.as_ref().is_some_and(|it| it.is_over_by(until_ms)) {
             self.repair()?;
@@ -72,11 +69,7 @@ impl World {
         if !self.relays_run() {
             return Ok(());
         }
-        let source = *self
-            .cluster
-            .ids()
-            .choose(&mut self.random)
-            .expect("there is a shard");
+        let source = self.any_shard();
         let (rows_max, acknowledged) = (self.random.random_range(1..200), self.chance(0.8));
         self.cluster
             .deliver(source, rows_max, acknowledged)
@@ -116,11 +109,7 @@ impl World {
         zone.changes_ms = changes_ms;
         self.happen("updates of the time zone");
         // An earlier cluster version places its sales by the rules of the moment.
-        let holders = self
-            .model
-            .programs
-            .iter_mut()
-            .flat_map(|it| &mut it.holders);
+        let holders = self.model.holders_mut();
         let saved = self.loss.iter_mut().flat_map(|it| it.holders.values_mut());
         for sale in holders
             .chain(saved)
@@ -185,11 +174,7 @@ impl World {
         });
         if abandon_sales || self.is_early() {
             self.abandoned_before_ms = previous.replaced_at_ms;
-            let holders = self
-                .model
-                .programs
-                .iter_mut()
-                .flat_map(|it| &mut it.holders);
+            let holders = self.model.holders_mut();
             for holder in holders.filter(|it| it.last_named_ms < previous.replaced_at_ms) {
                 holder
                     .sales
@@ -274,11 +259,10 @@ impl World {
                 .answer(owner, &Query::Check(self.sale_request(who, &request)))?;
             let is_refused =
                 matches!(answer, Answer::Error(error) if error.kind == CommandErrorKind::SetAside);
-            self.expect(
+            self.ensure(
                 Check::Verdict,
                 ("a record that is set aside is refused", who),
                 is_refused,
-                Ok(true),
             )?;
         }
         self.cluster.run(owner, CommandBody::RebuildRecord(name))

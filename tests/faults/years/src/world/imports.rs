@@ -13,7 +13,7 @@ use quorate_proto::{
             self, AdvanceImport, Import, ImportRows, Row, RowCounts, RowEffects, Stamp, State, Step,
         },
         scan::{Job, Scan, Scanned},
-        statement::{RowEffect, SchemeTag, Statement},
+        update::{RowEffect, RowUpdate, SchemeTag},
     },
 };
 use rand::RngExt as _;
@@ -145,7 +145,7 @@ impl World {
             return Ok(());
         }
         // The model stays as it is, so every later verdict shows that these attempts have changed nothing.
-        let today = self.model.zone.day(self.now_ms());
+        let today = self.today();
         for (holder, row) in last.file.rows {
             let who = (program, holder);
             // The row of a holder without a ration may have been erased with its mark.
@@ -195,7 +195,7 @@ impl World {
     fn end_lacking(&mut self, program: usize, number: u32, stamp: Stamp, file: &File) -> Checked {
         let import = self.advance(program, number, Step::EndLacking)?;
         self.scan(program, import, Job::EndLacking(stamp))?;
-        let today = self.model.zone.day(self.now_ms());
+        let today = self.today();
         let (members_count, remembered) = (
             self.counts_members_of_others(program),
             self.imports_remembered(),
@@ -287,8 +287,7 @@ impl World {
 
     fn write_row(&mut self, who: Who, row: Entitlement, stamp: Stamp) -> Checked<RowEffect> {
         let command = CommandBody::ImportRows(self.one_row(who, row, stamp));
-        let written = RowEffects::try_from(self.cluster.write_about(who, command)?);
-        let written = written.map_err(Failure::unexpected)?;
+        let written: RowEffects = self.cluster.decide(who, command)?;
         written.rows[0].ok_or_else(|| Failure::unexpected(&written))
     }
 
@@ -305,8 +304,8 @@ impl World {
         }
     }
 
-    pub(super) fn statement(&self, holder: usize, row: Entitlement) -> Statement {
-        Statement::new(translate::entitlement(row), 0)
+    pub(super) fn statement(&self, holder: usize, row: Entitlement) -> RowUpdate {
+        RowUpdate::new(translate::entitlement(row), 0)
             .about(scheme_of(holder), self.cluster.view.cluster_version)
     }
 

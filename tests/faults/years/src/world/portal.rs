@@ -10,7 +10,7 @@ use super::{HOLDERS, World, imports::scheme_of};
 use crate::{
     cluster::Who,
     excuse::Excuse,
-    failure::{Check, Checked, Failure},
+    failure::{Check, Checked},
     model::{Class, Entitlement, RowChange},
     translate::{self, program_id},
 };
@@ -74,8 +74,7 @@ impl World {
                 },
             },
         });
-        let outcome = self.cluster.write_about(who, command.clone())?;
-        let outcome = PortalOutcome::try_from(outcome).map_err(Failure::unexpected)?;
+        let outcome: PortalOutcome = self.cluster.decide(who, command.clone())?;
         self.note(|| format!("portal for {permitted:?}, {who:?} {job:?}: {outcome:?}"));
         self.expect(
             Check::Register,

@@ -5,7 +5,7 @@ use quorate_proto::{
     register::{
         self, BlockCards, Hold, RowOutcome, SetRegisterRow,
         import::Stamp,
-        statement::{CorrectRow, SetHold},
+        update::{CorrectRow, SetHold},
     },
 };
 use rand::{RngExt as _, seq::IteratorRandom as _};
@@ -14,7 +14,7 @@ use super::{HOLDERS, SITES, World};
 use crate::{
     cluster::Who,
     excuse::Excuse,
-    failure::{Check, Checked, Failure},
+    failure::{Check, Checked},
     model::{DAY_MS, Entitlement, Given, Kind, Listing, OTHER, Permit, RowChange},
     translate::{self, program_id},
 };
@@ -115,12 +115,8 @@ impl World {
             program: program_id(who.0),
             hold,
         };
-        let outcome = self
-            .cluster
-            .write_about(who, CommandBody::SetHold(command))?;
-        RowOutcome::try_from(outcome)
-            .map(drop)
-            .map_err(Failure::unexpected)
+        let command = CommandBody::SetHold(command);
+        self.cluster.decide::<RowOutcome>(who, command).map(drop)
     }
 
     /// Whether the size of a household matters also without a class.
@@ -140,12 +136,8 @@ impl World {
         };
         self.note(|| format!("block the card of {who:?}"));
         self.note_block(who, CommandBody::BlockCards(command));
-        let outcome = self
-            .cluster
-            .write_about(who, CommandBody::BlockCards(command))?;
-        RowOutcome::try_from(outcome)
-            .map(drop)
-            .map_err(Failure::unexpected)
+        let command = CommandBody::BlockCards(command);
+        self.cluster.decide::<RowOutcome>(who, command).map(drop)
     }
 
     /// Keeps the command that has blocked the holder's last card, if a repair is going to lose it.
@@ -190,8 +182,7 @@ impl World {
                 decided_ms,
             }),
         };
-        let outcome = RowOutcome::try_from(self.cluster.write_about(who, command)?);
-        Ok(outcome.map_err(Failure::unexpected)?.change)
+        Ok(self.cluster.decide::<RowOutcome>(who, command)?.change)
     }
 
     pub(super) fn set_row(
@@ -313,7 +304,7 @@ impl World {
     }
 
     fn new_file(&mut self, program: usize) -> File {
-        let day = self.model.zone.day(self.now_ms()) - self.random.random_range(0..15);
+        let day = self.today() - self.random.random_range(0..15);
         let count = self.random.random_range(1..=HOLDERS);
         let holders = (0..HOLDERS).sample(&mut self.random, count);
         File {
@@ -326,10 +317,7 @@ impl World {
     }
 
     pub(super) fn any_entitlement(&mut self, program: usize) -> Entitlement {
-        let (classes, today) = (
-            self.scheme(program).classes,
-            self.model.zone.day(self.now_ms()),
-        );
+        let (classes, today) = (self.scheme(program).classes, self.today());
         let class = if self.chance(0.12) {
             OTHER
         } else {

@@ -9,10 +9,9 @@ use quorate_core::{
 use quorate_proto::{
     audit::pseudonym,
     command::CommandBody,
-    ids::{ClusterVersion, ShardId, SiteKey},
+    ids::{ClusterVersion, ShardId},
     register::BlockCards,
 };
-use rand::seq::IndexedRandom as _;
 
 use super::{SITES, World, probation::Probations};
 use crate::{
@@ -71,11 +70,7 @@ impl World {
             return self.repair();
         }
         self.deliver_and_compare()?;
-        let shard = *self
-            .cluster
-            .ids()
-            .choose(&mut self.random)
-            .expect("there is a shard");
+        let shard = self.any_shard();
         self.note(|| format!("shard {shard} will lose what follows"));
         self.loss = Some(Loss {
             shards: vec![shard],
@@ -147,11 +142,8 @@ impl World {
             lost.push((who, std::mem::replace(holder, before)));
         }
         let is_lost = |site: &usize| {
-            loss.shards.contains(
-                &self
-                    .cluster
-                    .owner(SiteKey::of(&translate::site_code(*site)).position()),
-            )
+            loss.shards
+                .contains(&self.cluster.owner(translate::site_key(*site).position()))
         };
         let lost_sites: Vec<usize> = (0..SITES).filter(is_lost).collect();
         for (who, holder) in lost {

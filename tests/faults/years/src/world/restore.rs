@@ -8,13 +8,15 @@ use crate::{failure::Checked, model::DAY_MS};
 
 impl World {
     pub(super) fn restore(&mut self) -> Checked {
+        // A new cluster has the latest version. A run that must stay at an earlier one has no restores.
+        self.upgrade()?;
+        if !self.is_eighth() {
+            return Ok(());
+        }
         self.happen("restores");
         // The backup has the writes that a repair would have lost.
         self.loss = None;
         self.feed.note_restore();
-        if !self.expects_seventh() {
-            self.forgive_hidden_gap();
-        }
         self.probations = Probations::OF_NEW_SHARDS;
         self.recounting(|world| {
             world.cluster = world.cluster.restored(world.random.random_range(1..=4))?;
@@ -23,7 +25,7 @@ impl World {
     }
 
     pub(super) fn restore_older_backup(&mut self) -> Checked {
-        if self.loss.is_some() || !self.expects_seventh() {
+        if self.loss.is_some() || !self.is_eighth() {
             return Ok(());
         }
         self.happen("restores that lose sales");

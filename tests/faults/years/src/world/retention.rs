@@ -76,12 +76,7 @@ impl World {
                         .map(|it| it.number),
                 );
             }
-            self.expect(
-                Check::ErasedEarly,
-                ("sales of program", program),
-                missing,
-                Ok(Vec::new()),
-            )?;
+            self.expect_empty(Check::ErasedEarly, ("sales of program", program), missing)?;
             self.expect(
                 Check::KeptTooLong,
                 (

@@ -113,27 +113,39 @@ impl World {
             format!("sale {number} {who:?} {request:?}: {denied:?} {granted:?}, {remaining} left")
         });
         self.compare(who, &request, Some(&verdict), true)?;
-        let at_ms = verdict.decided_at_ms;
         if denied == Some(Denial::NotOwnSite) {
             self.happen("denials at other sites");
         }
+        self.note_verdict(who, number, request.clone(), &verdict);
+        if remaining == 0 && (denied.is_none() || request.or_less) && !request.has_exception {
+            self.compare_next_date(who, &request, &verdict)?;
+        }
+        self.compare_listing(who, &verdict)
+    }
+
+    /// Records in the model what the ledger has decided: a denial or a sale.
+    fn note_verdict(
+        &mut self,
+        who: Who,
+        number: RequestNumber,
+        request: Request,
+        verdict: &Verdict,
+    ) {
+        let (denied, granted, remaining) = summary(verdict, &request);
+        let at_ms = verdict.decided_at_ms;
         if let Some(reason) = denied {
             self.holder_mut(who).denials.push(Denied {
                 number,
-                request: request.clone(),
+                request,
                 at_ms,
                 reason,
                 remaining,
             });
         } else {
-            let mut sale = self.new_sale(number, request.clone(), at_ms);
+            let mut sale = self.new_sale(number, request, at_ms);
             (sale.granted[0].steps, sale.remaining) = (granted.unwrap_or(0), remaining);
             self.add_sale(who, sale);
         }
-        if remaining == 0 && (denied.is_none() || request.or_less) && !request.has_exception {
-            self.compare_next_date(who, &request, &verdict)?;
-        }
-        self.compare_listing(who, &verdict)
     }
 
     /// An online sale of the whole request, without a flag.
@@ -267,20 +279,7 @@ impl World {
         let holder = self.holder_mut(who);
         holder.denials.retain(|it| it.number != number);
         holder.undone_early.retain(|(other, ..)| *other != number);
-        match summary(&verdict, &request) {
-            (Some(reason), _, remaining) => holder.denials.push(Denied {
-                number,
-                request,
-                at_ms: verdict.decided_at_ms,
-                reason,
-                remaining,
-            }),
-            (None, granted, remaining) => {
-                let mut sale = self.new_sale(number, request, verdict.decided_at_ms);
-                (sale.granted[0].steps, sale.remaining) = (granted.unwrap_or(0), remaining);
-                self.add_sale(who, sale);
-            }
-        }
+        self.note_verdict(who, number, request, &verdict);
     }
 
     fn send_sale(
@@ -310,11 +309,10 @@ impl World {
         let at_ms = verdict.map_or(now_ms, |it| it.decided_at_ms);
         // An update of the time zone can take the date back, and a holder then waits for the day that they have bought on.
         let is_on_time = (now_ms..=now_ms + HOUR_MS + 1000).contains(&at_ms);
-        self.expect(
+        self.ensure(
             Check::Verdict,
             ("the time of the decision is right", at_ms),
             is_on_time,
-            Ok(true),
         )?;
         let expected = self.model.judge(who, now_ms).verdict(request, at_ms);
         let Some(verdict) = verdict else {

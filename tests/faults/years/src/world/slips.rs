@@ -154,12 +154,7 @@ impl World {
             .iter()
             .find(|it| it.request_id == id)
             .map(|it| it.sale.citizen);
-        self.expect(
-            Check::Awaited,
-            ("it is listed", number),
-            listed.is_some(),
-            Ok(true),
-        )?;
+        self.ensure(Check::Awaited, ("it is listed", number), listed.is_some())?;
         let mut ways = [true, false];
         ways.rotate_left(usize::from(self.chance(0.5)));
         let mut decided = None;
@@ -333,8 +328,7 @@ impl World {
         } else {
             CommandBody::RecordSlip(command)
         };
-        let outcome = SlipOutcome::try_from(self.cluster.write_about(who, command)?)
-            .map_err(Failure::unexpected)?;
+        let outcome: SlipOutcome = self.cluster.decide(who, command)?;
         let (age, day) = (
             (slip.uploaded_ms - slip.sold_ms) as f64 / DAY_MS as f64,
             self.model.zone.day(slip.sold_ms),

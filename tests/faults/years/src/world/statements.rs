@@ -48,7 +48,7 @@ impl World {
         if !self.cluster.is_sixth() {
             return Ok(());
         }
-        let today = self.model.zone.day(self.now_ms());
+        let today = self.today();
         let (oldest, last) = (today - KEPT_DAYS, today + FAR_AHEAD_DAYS);
         let days = self.statements(oldest, last, true)?;
         let closed = local(oldest)..=local(self.statements.closed_through);
@@ -99,11 +99,10 @@ impl World {
         self.statements.closed_through = self.model.zone.day(self.now_ms() - 2 * HOUR_MS) - 1;
         let closed_through = local(self.statements.closed_through);
         let is_right = |it: &BookedPeriod| it.is_closed || it.last > closed_through;
-        self.expect(
+        self.ensure(
             Check::Statement,
             "past days are closed",
             days.values().all(is_right),
-            Ok(true),
         )?;
         self.statements.days = days;
         Ok(())
@@ -119,7 +118,7 @@ impl World {
             .shards
             .values()
             .flat_map(|shard| shard.rows.keys());
-        let due = local(self.model.zone.day(self.now_ms()) - KEPT_DAYS - 6);
+        let due = local(self.today() - KEPT_DAYS - 6);
         let overdue = rows
             .filter_map(|key| keys::day_of_totals(key))
             .find(|day| *day < due);

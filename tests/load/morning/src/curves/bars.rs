@@ -1,71 +1,99 @@
-//! Judges today's binary under one limit. What was not measured has no bar; what has no valid run misses it. Pure.
+//! Judges today's binary under each limit. What was not measured has no bar, and what has no valid run does not meet its bar. Pure.
 
-use quorate_harness::median;
+use std::collections::BTreeMap;
+
+use quorate_meter::{figure::median, targets::Targets};
 
 use super::{
-    recovery::{self, CHECKED_PERCENT_MIN},
+    recovery::{CHECKED_PERCENT_MIN, Recovery},
     results::{Binary, Curve, Series, median_of},
     step::Step,
 };
-use crate::report::cell;
+use crate::{limit::Limit, report::cell};
 
-/// A load in percent of the capacity, and the part of the best rate that must be sold at it.
+/// A load in percent of the capacity, and the part of the best rate that must be sold at that load.
 const SALES_PARTS_MIN: [(u32, f64); 2] = [(200, 0.9), (500, 0.8)];
-const PHARMACIES_PERCENT_MIN: f64 = 99.9;
-const PHARMACIES_P99_SECONDS_MAX: f64 = 2.0;
-const CONNECTIONS_PER_TERMINAL_MAX: f64 = 1.2;
-const RECOVERY_SECONDS_MAX: f64 = 30.0;
 
-pub(super) struct Bar {
-    pub(super) target: String,
-    pub(super) measured: String,
-    pub(super) is_met: bool,
-}
-
-pub(super) fn of(curve: &Curve) -> Vec<Bar> {
-    let Some(today) = curve.series.get(&Binary::Today) else {
-        return Vec::new();
-    };
-    let mut bars = Vec::new();
-    for (percent, least) in SALES_PARTS_MIN {
-        if let Some(runs) = today.steps.get(&percent) {
-            let part = median_of(runs, |it| it.sales_per_second).map(|it| it / curve.best_rate());
-            let target = format!(
-                "sales at {} times the capacity are {least} of the best rate",
-                percent / 100
-            );
-            bars.push(bar(
-                target,
-                part.map(|it| (format!("{it:.3}"), it >= least)),
-            ));
+pub(super) fn of(curves: &BTreeMap<Limit, Curve>) -> Targets {
+    let mut targets = Targets::default();
+    for (limit, curve) in curves {
+        if let Some(today) = curve.series.get(&Binary::Today) {
+            targets.prefix = format!("{limit}: ");
+            add_bars(curve, today, &mut targets);
         }
     }
-    if !today.steps.is_empty() {
-        bars.extend(at_every_load(today));
+    targets
+}
+
+fn add_bars(curve: &Curve, today: &Series, targets: &mut Targets) {
+    for (percent, least) in SALES_PARTS_MIN {
+        if let Some(runs) = today.steps.get(&percent) {
+            let what = format!(
+                "sales at {} times the capacity, as a part of the best rate",
+                percent / 100
+            );
+            targets.at_least(
+                &what,
+                least,
+                median_of(runs, |step| step.sales_per_second) / curve.best_rate(),
+            );
+        }
     }
-    bars.extend(
-        curve
-            .series
-            .get(&Binary::Control)
-            .and_then(|it| against_control(today, it)),
+    let checked = |runs: &Vec<Step>| median_of(runs, |step| step.pharmacies.percent());
+    if let Some(least) = worst(today.steps.values().map(checked), f64::min) {
+        targets.at_least(
+            "% of the pharmacies' customers checked, at every load",
+            99.9,
+            least,
+        );
+    }
+    let mut at_most = |what: &str, limit, figure: fn(&Step) -> f64| {
+        if let Some(most) = worst(
+            today.steps.values().map(|runs| median_of(runs, figure)),
+            f64::max,
+        ) {
+            targets.at_most(what, limit, most);
+        }
+    };
+    at_most("their p99, s", 2.0, |step| {
+        step.pharmacies.time.p99.as_secs_f64()
+    });
+    at_most("the same without slow lines", 2.0, |step| {
+        step.pharmacies_on_fast_lines.time.p99.as_secs_f64()
+    });
+    at_most(
+        "connections for each terminal, at every load",
+        1.2,
+        |step| step.connections_per_terminal,
     );
-    for (fault, runs) in &today.recoveries {
-        let seconds = median(
-            runs.iter()
-                .filter(|it| it.is_valid())
-                .map(|it| it.seconds()),
+    let control = curve.series.get(&Binary::Control);
+    let leads = today
+        .steps
+        .iter()
+        .filter_map(|(load, runs)| Some(checked(runs) - checked(control?.steps.get(load)?)));
+    if let Some(least) = worst(leads, f64::min) {
+        targets.at_least(
+            "the pharmacies' share minus that of the control, points",
+            0.0,
+            least,
         );
-        let down = runs.first().map_or(0, |it| it.down_seconds);
-        let target = format!(
-            "{CHECKED_PERCENT_MIN} % are checked within {RECOVERY_SECONDS_MAX} s after {fault} (down for {down} s)"
-        );
-        bars.push(bar(
-            target,
-            (!seconds.is_nan())
-                .then(|| (recovery::describe(seconds), seconds <= RECOVERY_SECONDS_MAX)),
-        ));
     }
-    let audited = match (&today.first_fault, &today.audit) {
+    for (fault, runs) in &today.recoveries {
+        let down = runs.first().map_or(0, |run| run.down_seconds);
+        let what = format!(
+            "seconds until {CHECKED_PERCENT_MIN} % are checked after {fault} (down for {down} s)"
+        );
+        targets.at_most(
+            &what,
+            30.0,
+            median(
+                runs.iter()
+                    .filter(|run| run.is_valid())
+                    .map(Recovery::seconds),
+            ),
+        );
+    }
+    let (audited, adds_up) = match (&today.first_fault, &today.audit) {
         (Some(fault), _) => (cell(fault), false),
         (None, Some(audit)) => (
             audit.to_string(),
@@ -73,76 +101,20 @@ pub(super) fn of(curve: &Curve) -> Vec<Bar> {
         ),
         (None, None) => ("no audit".to_owned(), false),
     };
-    bars.push(bar(
-        "no answer is unexpected, and the books add up".to_owned(),
-        Some(audited),
-    ));
-    bars
-}
-
-fn at_every_load(today: &Series) -> [Bar; 4] {
-    let worst = |figure: fn(&Step) -> f64, worse: fn(f64, f64) -> f64| {
-        let medians = today.steps.values().map(|runs| median_of(runs, figure));
-        medians
-            .reduce(|one, other| Some(worse(one?, other?)))
-            .flatten()
-    };
-    let checked = worst(|it| it.pharmacies.percent(), f64::min);
-    let p99 = worst(|it| it.pharmacies.time.p99.as_secs_f64(), f64::max);
-    let fast_p99 = worst(
-        |it| it.pharmacies_on_fast_lines.time.p99.as_secs_f64(),
-        f64::max,
+    targets.add(
+        "no answer is unexpected, and the books add up",
+        &audited,
+        adds_up,
     );
-    let judge_p99 = |it: f64| (format!("{it:.3} s"), it <= PHARMACIES_P99_SECONDS_MAX);
-    let connections = worst(|it| it.connections_per_terminal, f64::max);
-    [
-        bar(
-            format!(
-                "{PHARMACIES_PERCENT_MIN} % of the pharmacies' customers are checked at every load"
-            ),
-            checked.map(|it| (format!("{it:.2} %"), it >= PHARMACIES_PERCENT_MIN)),
-        ),
-        bar(
-            format!("their p99 is within {PHARMACIES_P99_SECONDS_MAX} s"),
-            p99.map(judge_p99),
-        ),
-        bar(
-            "the same without slow lines".to_owned(),
-            fast_p99.map(judge_p99),
-        ),
-        bar(
-            format!(
-                "at most {CONNECTIONS_PER_TERMINAL_MAX} connections for each terminal at every load"
-            ),
-            connections.map(|it| (format!("{it:.3}"), it <= CONNECTIONS_PER_TERMINAL_MAX)),
-        ),
-    ]
 }
 
-/// `None`: they have no load in common.
-fn against_control(today: &Series, control: &Series) -> Option<Bar> {
-    let checked = |runs: &[Step]| median_of(runs, |it| it.pharmacies.percent());
-    let pairs = today
-        .steps
-        .iter()
-        .filter_map(|(load, runs)| Some((runs, control.steps.get(load)?)));
-    let leads = pairs.map(|(today, control)| Some(checked(today)? - checked(control)?));
-    let least = leads.reduce(|one, other| Some(one?.min(other?)))?;
-    let target = "the pharmacies' share is never below that of the control".to_owned();
-    Some(bar(
-        target,
-        least.map(|it| (format!("{it:+.2} points"), it >= 0.0)),
-    ))
-}
-
-fn bar(target: String, verdict: Option<(String, bool)>) -> Bar {
-    let (measured, is_met) = verdict.unwrap_or((
-        "invalid: late generators, or other work on the machine".to_owned(),
-        false,
-    ));
-    Bar {
-        target,
-        measured,
-        is_met,
-    }
+/// The worst of some figures; NaN if any figure is NaN, which `min` and `max` would skip.
+fn worst(figures: impl Iterator<Item = f64>, worse: fn(f64, f64) -> f64) -> Option<f64> {
+    figures.reduce(|one, other| {
+        if one.is_nan() || other.is_nan() {
+            f64::NAN
+        } else {
+            worse(one, other)
+        }
+    })
 }

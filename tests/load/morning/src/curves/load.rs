@@ -6,15 +6,16 @@ use std::{path::Path, time::Duration};
 
 use anyhow::ensure;
 use quorate_harness::cluster::{Cluster, shards_by_leader};
-use quorate_storm::{seen::Window, speed::SpeedMeter};
 
 use super::{Options, results::Binary};
 use crate::{
     audit::{self, Audit},
+    clock::Window,
     crowd::Crowd,
     limit::Confinement,
     messages::{Command, Visit},
     ration::Ration,
+    speed::SpeedMeter,
     stage::{Stage, step},
     usage::Meter,
 };

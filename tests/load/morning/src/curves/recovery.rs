@@ -4,11 +4,11 @@ use std::{fmt, slice, time::Duration};
 
 use clap::ValueEnum;
 use quorate_harness::cluster::Process;
-use quorate_storm::seen::Window;
 use serde::{Deserialize, Serialize};
 
 use super::load::{Demand, Load};
 use crate::{
+    clock::Window,
     service::{GENERATOR_DELAY_MAX, Service, Spread},
     stage::Stage,
 };
@@ -121,15 +121,6 @@ impl Recovery {
     }
 }
 
-/// [`Recovery::seconds`] in words.
-pub(super) fn describe(seconds: f64) -> String {
-    if seconds.is_finite() {
-        format!("recovered after {seconds:.0} s")
-    } else {
-        "not recovered".to_owned()
-    }
-}
-
 impl fmt::Display for Fault {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
@@ -144,9 +135,9 @@ impl fmt::Display for Recovery {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "down for {} s, {}; % checked in each {} s: {}; slips {} written, {} handed in, second rations {}; late {} ms, {}",
+            "down for {} s, recovered after {} s; % checked in each {} s: {}; slips {} written, {} handed in, second rations {}; late {} ms, {}",
             self.down_seconds,
-            describe(self.seconds()),
+            self.seconds(),
             INTERVAL.as_secs(),
             Vec::from_iter(
                 self.checked_percents

@@ -1,28 +1,25 @@
 //! The measurements of all limits and binaries. Those of several invocations merge, as long as they can be compared.
 
-use std::{collections::BTreeMap, fmt, path::Path};
+use std::{collections::BTreeMap, fmt};
 
 use anyhow::Context as _;
 use clap::ValueEnum;
-use quorate_harness::{
+use quorate_meter::{
+    figure::median,
     machine::{self, Machine},
-    median,
 };
 use serde::{Deserialize, Serialize};
 
 use super::{
-    page,
     recovery::{Fault, Recovery},
     step::{Step, Timing},
 };
 use crate::{
     audit::Audit,
-    files::ReportFiles,
     limit::{Limit, Shares},
 };
 
 pub(super) struct Results {
-    files: ReportFiles,
     pub(super) curves: BTreeMap<Limit, Curve>,
 }
 
@@ -65,14 +62,6 @@ pub(super) struct Series {
 }
 
 impl Results {
-    pub(super) fn load(directory: &Path) -> anyhow::Result<Self> {
-        let files = ReportFiles::new(directory, "curves")?;
-        Ok(Self {
-            curves: files.read()?,
-            files,
-        })
-    }
-
     /// The capacity with which this set-up was measured before.
     pub(super) fn capacity(&self, limit: Limit, setup: &Setup) -> Option<u32> {
         self.curves
@@ -94,8 +83,8 @@ impl Results {
         }
     }
 
-    /// Replaces the loads and faults that `measured` has, and writes all files.
-    pub(super) fn save(
+    /// Replaces the loads and faults that `measured` has.
+    pub(super) fn merge(
         &mut self,
         limit: Limit,
         binary: Binary,
@@ -110,10 +99,7 @@ impl Results {
         series.recoveries.extend(measured.recoveries.clone());
         series.audit = measured.audit.clone().or(series.audit.take());
         series.first_fault = measured.first_fault.clone().or(series.first_fault.take());
-        self.files
-            .write_plot("curves-summary.svg", &page::to_summary_svg(self))?;
-        self.files
-            .write(&self.curves, &page::to_markdown(self), &page::to_svg(self))
+        Ok(())
     }
 }
 
@@ -121,23 +107,19 @@ impl Curve {
     /// The capacity, or the best sales of any binary at any load if they are higher.
     pub(super) fn best_rate(&self) -> f64 {
         let loads = self.series.values().flat_map(|it| it.steps.values());
-        let sales = loads.filter_map(|runs| median_of(runs, |it| it.sales_per_second));
+        let sales = loads.map(|runs| median_of(runs, |it| it.sales_per_second));
         sales.fold(self.capacity.into(), f64::max)
     }
 }
 
-/// The median of a figure over the valid runs; `None`: none has it.
-pub(super) fn median_of(runs: &[Step], figure: fn(&Step) -> f64) -> Option<f64> {
+/// The median of a figure over the valid runs; NaN if none has the figure.
+pub(super) fn median_of(runs: &[Step], figure: impl Fn(&Step) -> f64) -> f64 {
     let values = runs.iter().filter(|it| it.is_valid()).map(figure);
-    Some(median(values.filter(|it| !it.is_nan()))).filter(|it| !it.is_nan())
+    median(values.filter(|value| !value.is_nan()))
 }
 
 impl fmt::Display for Binary {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Today => "today",
-            Self::Released => "released",
-            Self::Control => "control",
-        })
+        f.write_str(&crate::name_of(self))
     }
 }

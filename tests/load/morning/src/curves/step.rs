@@ -8,6 +8,7 @@ use std::{
 
 use anyhow::{Context as _, ensure};
 use quorate_harness::http;
+use quorate_meter::figure::number;
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -208,35 +209,56 @@ impl Step {
     pub(super) fn is_valid(&self) -> bool {
         self.generator_delay_p99 <= GENERATOR_DELAY_MAX && !self.cores.is_disturbed()
     }
+
+    /// The rows of the page, each with its heading.
+    pub(super) fn figures(&self) -> [(&'static str, f64); 24] {
+        let ([library, till, json], fast) = (self.post_office_sales, self.pharmacies_on_fast_lines);
+        [
+            ("customers a second", self.offered_per_second),
+            ("sales a second", self.sales_per_second),
+            ("checked within 5 s, %", self.all.percent()),
+            ("at pharmacies, %", self.pharmacies.percent()),
+            ("their p99, s", self.pharmacies.time.p99.as_secs_f64()),
+            ("without slow lines, %", fast.percent()),
+            ("their p99, s", fast.time.p99.as_secs_f64()),
+            (
+                "sales a minute at a post office's terminal with our library",
+                library,
+            ),
+            ("at a till", till),
+            ("with JSON", json),
+            (
+                "rejected calls",
+                self.rejections.map_or(f64::NAN, |count| count as f64),
+            ),
+            ("unknown outcomes", self.unknown_outcomes as f64),
+            ("found no free terminal", self.without_terminal as f64),
+            ("slips written", self.slips_written as f64),
+            ("slips handed in", self.slips_handed_in as f64),
+            ("second rations", self.second_rations as f64),
+            (
+                "connections for each terminal",
+                self.connections_per_terminal,
+            ),
+            ("with our library", self.connections_per_library_terminal),
+            ("cores of nodes", self.cores.of(Kind::Nodes)),
+            ("of gateways", self.cores.of(Kind::Gateways)),
+            ("of generators", self.cores.of(Kind::Generators)),
+            ("idle", self.cores.idle),
+            ("speed of the servers' processor, %", self.speed_percent),
+            (
+                "generators late, p99, s",
+                self.generator_delay_p99.as_secs_f64(),
+            ),
+        ]
+    }
 }
 
 impl fmt::Display for Step {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let [library, till, json] = self.post_office_sales;
-        let [nodes, gateways, generators] =
-            [Kind::Nodes, Kind::Gateways, Kind::Generators].map(|it| self.cores.of(it));
-        let [pharmacies, fast] = [self.pharmacies, self.pharmacies_on_fast_lines]
-            .map(|it| format!("{:.2} % p99 {} ms", it.percent(), it.time.p99.as_millis()));
-        write!(
-            f,
-            "offered {:.0}/s, sales {:.0}/s | pharmacies {pharmacies} (fast lines {fast}) | post offices: library {library:.1}, \
-             till {till:.1}, JSON {json:.1} a minute | rejections {}, unknown {}, no free terminal {} | slips {} written, {} handed in, \
-             second rations {} | connections {:.2} (library {:.2}) | cores: nodes {nodes:.2}, gateways {gateways:.2}, \
-             generators {generators:.2}, idle {:.2} | speed {:.0} % | late {} ms, {}",
-            self.offered_per_second,
-            self.sales_per_second,
-            self.rejections.map_or("?".to_owned(), |it| it.to_string()),
-            self.unknown_outcomes,
-            self.without_terminal,
-            self.slips_written,
-            self.slips_handed_in,
-            self.second_rations,
-            self.connections_per_terminal,
-            self.connections_per_library_terminal,
-            self.cores.idle,
-            self.speed_percent,
-            self.generator_delay_p99.as_millis(),
-            if self.is_valid() { "valid" } else { "INVALID" },
-        )
+        for (heading, figure) in self.figures() {
+            write!(f, "{heading}: {}; ", number(figure))?;
+        }
+        f.write_str(if self.is_valid() { "valid" } else { "INVALID" })
     }
 }

@@ -84,7 +84,6 @@ impl Cluster {
             command.envs(variables.iter().cloned());
             command.args([kind, "--threads", "1", "--config"]);
             command.arg(files(directory).join(format!("{name}/{kind}.toml")));
-            command.args((kind == "node").then_some("--low-priority"));
             processes.push(Process::start(command, &name, directory)?);
         }
         Self::await_ready(processes, directory)
@@ -122,7 +121,7 @@ impl Process {
     fn start(mut command: Command, name: &str, directory: &Path) -> anyhow::Result<Self> {
         command.stdout(Stdio::piped());
         let mut server = Server::start(command, name, directory, Signal::TERM)?;
-        let stdout = server.child.stdout.take().context("the output is piped")?;
+        let stdout = server.child.output().context("the output is piped")?;
         let stdout = BufReader::new(stdout);
         Ok(Self { server, stdout })
     }

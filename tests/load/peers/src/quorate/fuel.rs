@@ -59,7 +59,7 @@ impl FuelYear<'_> {
             let mut load = Command::new(program);
             load.envs(clock);
             load.args(["load", "--context"]).arg(&cluster.context);
-            load.args(self.customers(WEEKLY_LITRES));
+            load.args(self.customers(WEEKLY_LITRES).split(' '));
             load.args(["--count", &self.vehicles.to_string()]);
             load.args(["--clients", "128", "--duration", "1h", "--timeout", "1m"]);
             let report = json(load).await?;
@@ -84,13 +84,12 @@ impl FuelYear<'_> {
     }
 
     /// The arguments of a measured load.
-    pub(super) fn measured_customers(&self) -> [String; 6] {
+    pub(super) fn measured_customers(&self) -> String {
         self.customers(MEASURED_LITRES)
     }
 
-    fn customers(&self, litres: &str) -> [String; 6] {
-        let vehicles = self.vehicles.to_string();
-        ["--seed", "1", "--citizens", &vehicles, "--qty", litres].map(str::to_owned)
+    fn customers(&self, litres: &str) -> String {
+        format!("--seed 1 --citizens {} --qty {litres}", self.vehicles)
     }
 }
 

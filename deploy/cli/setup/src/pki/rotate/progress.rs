@@ -78,7 +78,7 @@ pub(super) fn changed_by_hand(file: &KeyFile<'_>) -> Failure {
     );
     Failure::unexpected(what).next(format!(
         "delete [{}] and its lines from {}, and begin again",
-        file.secret.argument(),
+        file.secret,
         file.dir.path(STATE_FILE).display()
     ))
 }
@@ -90,10 +90,7 @@ pub(super) fn has_two_authorities(dir: &ClusterDir) -> Result<bool, Failure> {
 }
 
 pub(super) fn load(dir: &ClusterDir) -> Result<BTreeMap<Kind, Progress>, Failure> {
-    let stored = Some(dir.path(STATE_FILE))
-        .filter(|it| it.exists())
-        .map(|it| config::load(&it));
-    Ok(stored.transpose()?.map(|it| it.value).unwrap_or_default())
+    Ok(config::load_if_exists(&dir.path(STATE_FILE))?.unwrap_or_default())
 }
 
 pub(super) fn store(under_way: &BTreeMap<Kind, Progress>, dir: &ClusterDir) -> Result<(), Failure> {

@@ -1,6 +1,10 @@
 //! Brings the bundles to the servers, and waits until they use them.
 
-use std::{io, path::Path, process::Command};
+use std::{
+    io,
+    path::Path,
+    process::{Command, ExitStatus},
+};
 
 use clap::Args;
 use quorate_common::{
@@ -43,20 +47,15 @@ impl RolloutArgs {
         // The operator's command may open the directory, and a revocation must not wait for slow servers.
         dir = dir.unlocked();
         if let Some(command) = &self.deploy_with {
-            let why = match Command::new("sh")
+            let ended = Command::new("sh")
                 .args(["-c", command])
                 .stdout(io::stderr())
-                .status()
-            {
-                Ok(status) => (!status.success()).then(|| status.to_string()),
-                Err(error) => Some(error.to_string()),
-            };
-            why.map_or(Ok(()), |why| {
-                Err(
-                    Failure::unexpected(format!("the command of --deploy-with has failed: {why}"))
-                        .next(GO_ON),
-                )
-            })?;
+                .status();
+            if !ended.as_ref().is_ok_and(ExitStatus::success) {
+                let why = ended.map_or_else(|error| error.to_string(), |status| status.to_string());
+                let what = format!("the command of --deploy-with has failed: {why}");
+                return Err(Failure::unexpected(what).next(GO_ON));
+            }
         }
         context
             .output
@@ -106,12 +105,7 @@ fn lagging(status: &GetStatusResponse, dir: &ClusterDir) -> Result<Option<String
         }
     }
     // A node that has joined with a token has no bundle.
-    for path in dir
-        .bundles()?
-        .iter()
-        .map(|it| it.join(NODE_FILE))
-        .filter(|it| it.exists())
-    {
+    for path in dir.in_bundles(NODE_FILE)? {
         let id = config::load::<NodeFile>(&path)?.value.node_id;
         if status
             .nodes
@@ -126,7 +120,7 @@ fn lagging(status: &GetStatusResponse, dir: &ClusterDir) -> Result<Option<String
     }
     Ok((!names.is_empty()).then(|| {
         format!(
-            "these servers do not use the new files, or run a release before 1.1.0: {}",
+            "these servers do not use the new files: {}",
             names.join(", ")
         )
     }))

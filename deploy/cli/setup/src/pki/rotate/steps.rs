@@ -1,7 +1,5 @@
 //! The steps of each rotation, as data.
 
-use std::fmt;
-
 use clap::ValueEnum;
 use jiff::SignedDuration;
 use quorate_proto::limits::CODE_DAYS_MAX;
@@ -13,8 +11,21 @@ use crate::cluster_dir::secrets::Secret;
 const SLIP_DAYS: u16 = 35;
 
 /// What is replaced.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum, Deserialize, Serialize)]
+#[derive(
+    Clone,
+    Copy,
+    Debug,
+    PartialEq,
+    Eq,
+    PartialOrd,
+    Ord,
+    ValueEnum,
+    Deserialize,
+    Serialize,
+    strum::Display,
+)]
 #[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
 pub(super) enum Kind {
     /// Those of all machines, operators and connected systems
     Certificates,
@@ -35,7 +46,8 @@ pub(super) enum Kind {
 }
 
 /// Work outside the cluster, which only an operator can confirm.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum, strum::Display)]
+#[strum(serialize_all = "kebab-case")]
 pub(super) enum Task {
     /// The offline copies of the directory have the new keys
     Copies,
@@ -144,7 +156,7 @@ impl Task {
                 "wait until the earlier vouchers are out of use, if you have issued any"
             }
         };
-        format!("{work}; then add --confirm {}", name_of(&self))
+        format!("{work}; then add --confirm {self}")
     }
 }
 
@@ -169,18 +181,4 @@ impl Step {
             Self::AwaitAuthority | Self::Deploy | Self::Confirm(_) | Self::Wait(..) => return None,
         })
     }
-}
-
-impl fmt::Display for Kind {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&name_of(self))
-    }
-}
-
-fn name_of(value: &impl ValueEnum) -> String {
-    value
-        .to_possible_value()
-        .expect("no value is skipped")
-        .get_name()
-        .to_owned()
 }

@@ -36,9 +36,7 @@ impl Layout {
         root: &Path,
         env: &Env,
     ) -> Result<(Self, Vec<Bundle>), Failure> {
-        let all = old.bundles()?.into_iter();
-        let all = all.map(|path| Bundle::from_directory(&path));
-        let all = all.collect::<Result<Vec<_>, _>>()?;
+        let all = Bundle::read_all(&old.bundles()?)?;
         let nodes: Vec<_> = all
             .iter()
             .filter(|it| it.has(NODE_FILE))

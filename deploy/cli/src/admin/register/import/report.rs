@@ -43,7 +43,7 @@ pub(super) struct Report {
     left_out: Vec<LeftOut>,
     pub(super) left_out_count: u64,
     notes: Vec<String>,
-    /// `None`: nothing has begun, or the cluster is too old to number imports.
+    /// `None`: nothing has begun.
     pub(super) number: Option<u32>,
     pub(super) awaits_approval: bool,
     pub(super) sha256: String,
@@ -68,9 +68,6 @@ pub(super) struct Report {
     sheets: Sheets,
     #[serde(skip)]
     date_note: Option<String>,
-    /// Only for people: scripts that run through an upgrade get the notes that they got before it.
-    #[serde(skip)]
-    version_note: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
@@ -103,8 +100,7 @@ impl Report {
         self.ended = pass.count(&[Ended]);
         self.unchanged = pass.count(&[Unchanged]);
         self.outdated = pass.count(&[Outdated]);
-        let by_class = pass.effects.iter().filter(|it| !it.class.is_empty());
-        self.effects = by_class.cloned().collect();
+        self.effects.clone_from(&pass.effects);
         let findings = &pass.findings;
         self.notes = findings.notes();
         self.notes.extend(self.date_note.clone());
@@ -181,12 +177,6 @@ impl Report {
         ));
     }
 
-    pub(super) fn note_earlier_version(&mut self) {
-        let note = "until nodes and gateways have cluster version 6, an import shows no effect and cannot be undone, and a missing column \
-                    erases what is stored";
-        self.version_note = Some(note.to_owned());
-    }
-
     /// The effect, for the time before anything is written. If no report will follow, it also has the rows that are left out.
     pub(super) fn render_plan(&self, is_last_word: bool) -> String {
         let headline = format!(
@@ -261,7 +251,6 @@ impl Report {
         let notes = self
             .notes
             .iter()
-            .chain(&self.version_note)
             .chain(&undo)
             .chain(&outdated)
             .map(|note| format!("note: {note}"));

@@ -89,7 +89,7 @@ impl Stops {
                 "--allow-unknown-schemes",
                 self.allows_unknown_schemes,
             )
-            .remedy("under cluster version 7, import the files of the other schemes again")
+            .remedy("import the files of the other schemes again")
         })
     }
 

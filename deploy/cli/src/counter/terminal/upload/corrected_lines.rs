@@ -99,7 +99,7 @@ mod tests {
     #![allow(clippy::unwrap_used, reason = "tests")]
     use quorate_client::PaperListKey;
     use quorate_proto::v1::{IdSchemeDefinition, ProductSummary, ProgramSummary};
-    use quorate_tables::paper_list::{self, Extended, ListContext};
+    use quorate_tables::paper_list::{self, ListContext};
 
     use super::*;
 
@@ -111,6 +111,7 @@ mod tests {
         });
         let program = ProgramSummary {
             id: "food".to_owned(),
+            extended: true,
             products: products.to_vec(),
             id_scheme_definitions: vec![IdSchemeDefinition {
                 name: "HEAD".to_owned(),
@@ -123,11 +124,8 @@ mod tests {
             site: "11000001".parse().unwrap(),
             key: &PaperListKey::from_bytes(&[5; 32]).unwrap(),
             program: "food".parse().unwrap(),
-            products: &products,
-            extended: Some(Extended {
-                program: &program,
-                card_keys: &[],
-            }),
+            summary: &program,
+            card_keys: &[],
             product: None,
             unnamed_product: None,
             scheme: "HEAD",

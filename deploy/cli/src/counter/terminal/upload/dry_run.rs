@@ -22,7 +22,6 @@ use super::{
     is_one_visit,
     report::{CsvRecord, LeftOut, ListFormat},
 };
-use crate::counter::terminal::open;
 
 /// Persons who are looked up. No sale gives these look-ups back, and the upload that follows needs some of the 120.
 const LOOKUPS_MAX: usize = 80;
@@ -74,7 +73,7 @@ pub(super) async fn run(
     format: ListFormat,
     context: &CliContext,
 ) -> Result<Exit, Failure> {
-    let now_ms = open::env(context).unix_ms();
+    let now_ms = context.now_ms();
     lines.retain(|line| {
         let rejection = rejection(line, now_ms).filter(|_| !earlier.is_uploaded(line));
         if let Some(rejection) = rejection {
@@ -119,10 +118,7 @@ pub(super) async fn run(
         let as_text = |painter| as_text(&document, painter, context);
         context.output.print(&document, as_text)?;
     }
-    Ok(match document.left_out.count() {
-        0 => Exit::Ok,
-        _ => Exit::Usage,
-    })
+    Ok(Exit::complete(document.left_out.count() == 0))
 }
 
 /// Why the ledger would reject the line, by this machine's clock.

@@ -198,10 +198,9 @@ impl<'a> EarlierSales<'a> {
             line.left_out_of_visit = line.left_out_of_visit.or(in_visit);
             let message = match (corrections.get(&line.number), line.repeats) {
                 (Some(old), _) => format!(
-                    "{}, but this terminal has uploaded another line of that time, perhaps with a mistyped ID: {} (request {}). \
+                    "{}, but this terminal has uploaded another line of that time, perhaps with a mistyped ID (request {}). \
                      If this line is a correction, {HOW_TO_UNDO}. Then, or if both were sold, upload again with --yes-for LINE",
                     self.in_words(line),
-                    show::units(old.quantity),
                     old.sale_id(),
                 ),
                 (None, Some(first)) if !self.is_uploaded(line) => format!(
@@ -314,11 +313,6 @@ impl<'a> EarlierSales<'a> {
             };
             let (method, time_limit) = (RationClient::list_sales, self.context.time_limit);
             match self.terminal.read(request, method, time_limit).await {
-                Ok(mut listed) => {
-                    // A gateway of an earlier release lists all sites.
-                    listed.purchases.retain(|purchase| purchase.own_site);
-                    return Ok(listed);
-                }
                 // The slip is rejected for the same reason, which is then reported.
                 Err(ReadError::Rejected(_)) => return Ok(ListSalesResponse::default()),
                 Err(ReadError::Unavailable(Outage {
@@ -329,7 +323,7 @@ impl<'a> EarlierSales<'a> {
                     self.limit_explained.call_once(|| bar.suspend(explain));
                     self.context.env.sleep(wait).await;
                 }
-                Err(error) => return Err(error),
+                listed => return listed,
             }
         }
     }
@@ -424,7 +418,7 @@ impl<'a> EarlierSales<'a> {
             sold_at_ms: line.sale.sold_at_ms,
         };
         let is_other = |known: &&Purchase| {
-            let mut sold = same_sale::goods_of(known).into_iter();
+            let mut sold = SaleLine::of_purchase(known).into_iter();
             known.voided_at.is_none()
                 && !self.is_taken(known, line)
                 && sold.any(|it| self.is_in_scope(it))
@@ -440,10 +434,7 @@ impl<'a> EarlierSales<'a> {
                 "{}, but this site has recorded {} on {} for the same person (request {}). If both were sold, upload again with \
                  --yes-for LINE. If this line is a correction, {HOW_TO_UNDO}",
                 self.in_words(line),
-                match &other.lines[..] {
-                    [] => show::units(other.quantity),
-                    lines => format!("{} {}", show::quantities(lines, 0), show::products(lines, "")),
-                },
+                in_words(other),
                 time::short(other.sold_at, zone),
                 other.request_id,
             ))
@@ -494,11 +485,10 @@ impl<'a> EarlierSales<'a> {
         };
         (!self.is_confirmed(line)).then(|| {
             Found::Other(format!(
-                "{}, but this site has {what} {} {} on {} for the same person (request {}). {advice}. If both were sold, upload \
+                "{}, but this site has {what} {} on {} for the same person (request {}). {advice}. If both were sold, upload \
                  again with --yes-for LINE",
                 self.in_words(line),
-                show::quantities(&sale.lines, 0),
-                sale.product,
+                in_words(sale),
                 time::short(sale.sold_at, &self.context.time_zone),
                 sale.request_id,
             ))
@@ -511,13 +501,20 @@ impl<'a> EarlierSales<'a> {
         id != self.settled_by(line) && self.settled.values().any(|it| Some(*it) == id)
     }
 
-    fn in_words(&self, Line { sale, exact, .. }: &Line) -> String {
-        let sold_at = time::short(timestamp(sale.sold_at_ms), &self.context.time_zone);
-        match exact.map(SaleLine::to_message) {
-            Some(line) => format!("{} {} on {sold_at}", line.quantity, line.product),
-            None => format!("{} on {sold_at}", show::units(sale.sale.quantity)),
-        }
+    fn in_words(&self, line: &Line) -> String {
+        let sold_at = time::short(timestamp(line.sale.sold_at_ms), &self.context.time_zone);
+        let goods = goods_of(line).to_message();
+        format!("{} {} on {sold_at}", goods.quantity, goods.product)
     }
+}
+
+/// Such as "2.5+1 rice+oil".
+fn in_words(sale: &Purchase) -> String {
+    let quantities = show::quantities(&sale.lines, sale.quantity);
+    format!(
+        "{quantities} {}",
+        show::products(&sale.lines, &sale.product)
+    )
 }
 
 fn id_of(purchase: &Purchase) -> Option<RequestId> {

@@ -65,7 +65,7 @@ pub(super) fn of_invalid_lines(findings: &Findings, args: &UploadArgs) -> Option
 
 /// Whether the clocks of the two zones differ at one of these times. Two names may stand for the same clocks.
 fn differs(own: &TimeZone, other: &str, times_ms: impl Iterator<Item = i64>) -> bool {
-    // Gateways of early releases do not say which zone a program has.
+    // This build may not know a zone that a later gateway does.
     let Ok(other) = TimeZone::get(other) else {
         return false;
     };
@@ -76,7 +76,7 @@ fn differs(own: &TimeZone, other: &str, times_ms: impl Iterator<Item = i64>) -> 
 fn foreign_scheme<'a>(lines: &'a [Line], program: &ProgramSummary) -> Option<&'a str> {
     let mut ids = lines.iter().map(|line| &line.sale.sale.citizen);
     let (scheme, accepted) = (ids.find(|id| !id.is_card())?.scheme(), &program.id_schemes);
-    (!accepted.is_empty() && accepted.iter().all(|it| it != scheme)).then_some(scheme)
+    accepted.iter().all(|it| it != scheme).then_some(scheme)
 }
 
 #[cfg(test)]

@@ -265,7 +265,6 @@ fn with_lines<S: Serializer>(
 
 #[cfg(test)]
 mod tests {
-    use quorate_common::ui::output::{Format, Output};
 
     use super::*;
 
@@ -273,7 +272,7 @@ mod tests {
     fn the_summary_counts_the_lines_that_were_left_out() {
         let mut left_out = LeftOut::default();
         left_out.add(2, "id", "is missing".to_owned());
-        let text = left_out.around("", "", Output::new(Format::Table, true).painter());
+        let text = left_out.around("", "", Painter::default());
         assert!(text.contains("1 not uploaded"), "{text}");
     }
 }

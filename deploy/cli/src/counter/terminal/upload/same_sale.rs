@@ -4,7 +4,7 @@
 use jiff::{SignedDuration, Timestamp, tz::TimeZone};
 use quorate_client::SaleLine;
 use quorate_proto::{
-    quantity::{Amount, Counted},
+    quantity::Counted,
     time::instant,
     v1::{Purchase, SaleKind},
 };
@@ -28,21 +28,12 @@ pub(super) fn may_be(line: &Listed<'_>, known: &Purchase, zone: &TimeZone) -> bo
     ) else {
         return false;
     };
-    let has_goods = has_goods(line, &goods_of(known));
+    let has_goods = has_goods(line, &SaleLine::of_purchase(known));
     if known.kind() != SaleKind::Paper {
         return has_goods && listed.duration_since(recorded).abs() <= WRITTEN_WITHIN;
     }
     let [recorded, listed] = [recorded, listed].map(|at| zone.to_datetime(at));
     recorded.date() == listed.date() || (has_goods && recorded.time() == listed.time())
-}
-
-/// Every line of a sale, also if its program takes none.
-pub(super) fn goods_of(sale: &Purchase) -> Vec<SaleLine> {
-    if sale.lines.is_empty() {
-        let quantity = Amount::whole(sale.quantity);
-        return vec![SaleLine::new(sale.product.parse().ok(), quantity)];
-    }
-    SaleLine::of_messages(&sale.lines)
 }
 
 /// Whether a sale has the goods of the line. Quantities are rounded up, because clerks round what they write down.

@@ -7,22 +7,16 @@ use std::{
     ops::ControlFlow,
 };
 
-use jiff::tz::TimeZone;
-use quorate_client::PaperListKey;
-use quorate_proto::v1::{IdSchemeDefinition, ProductSummary, ProgramSummary};
 use zip::{ZipArchive, ZipWriter, write::SimpleFileOptions};
 
 use super::Damage::{self, *};
 use crate::{
     Findings, Source, TableOptions,
     limits::NOTES_LISTED_MAX,
-    paper_list::{self, Extended, ListContext, PaperList},
-    register::{self, RegisterContext, sample},
+    paper_list::{self, PaperList},
+    register::{self, sample},
     table::tests::{Sheet, encoded, ods, xlsx},
 };
-
-/// 4 March 2026.
-const NOW_MS: i64 = 1_772_636_400_000;
 
 const HOLDERS: Sheet<'_> = &[
     &["id", "class"],
@@ -33,11 +27,8 @@ const HOLDERS: Sheet<'_> = &[
 ];
 
 fn read_register(shape: &str, source: Source<'_>) -> Findings {
-    let context = RegisterContext {
-        program: &sample::program(&[shape], false),
-        scheme: sample::SCHEME,
-        now_ms: NOW_MS,
-    };
+    let program = sample::program(&[shape], false);
+    let context = sample::context(&program);
     register::read(source, &context, |_| ControlFlow::Continue(())).unwrap()
 }
 
@@ -53,40 +44,13 @@ fn read(bytes: impl AsRef<[u8]>) -> Findings {
 }
 
 fn read_list(shape: &str, ids: &[String]) -> PaperList {
-    let products = [ProductSummary {
-        id: "rice".to_owned(),
-        ..ProductSummary::default()
-    }];
-    let program = ProgramSummary {
-        products: products.to_vec(),
-        id_scheme_definitions: vec![IdSchemeDefinition {
-            name: sample::SCHEME.to_owned(),
-            shapes: vec![shape.to_owned()],
-            checks: Vec::new(),
-        }],
-        ..ProgramSummary::default()
-    };
-    let context = ListContext {
-        site: "P-0001".parse().unwrap(),
-        key: &PaperListKey::from_bytes(&[5; 32]).unwrap(),
-        program: "food".parse().unwrap(),
-        products: &products,
-        extended: Some(Extended {
-            program: &program,
-            card_keys: &[],
-        }),
-        product: None,
-        unnamed_product: None,
-        scheme: sample::SCHEME,
-        zone: &TimeZone::UTC,
-        now_ms: NOW_MS,
-    };
+    let program = paper_list::tests::program(&[("rice", "", 0)], shape);
     let lines: Vec<_> = ids
         .iter()
-        .map(|id| format!("{id},2026-03-03,09:05,1\n"))
+        .map(|id| format!("{id},2020-03-11,09:05,1\n"))
         .collect();
     let text = format!("id,date,time,quantity\n{}", lines.concat());
-    paper_list::read(text.as_bytes(), &context).unwrap()
+    paper_list::read(text.as_bytes(), &paper_list::tests::context(&program)).unwrap()
 }
 
 fn signs(findings: &Findings) -> Vec<Damage> {
@@ -348,11 +312,8 @@ fn night(
     let source = Source::from(text.as_bytes())
         .options(given.clone())
         .following(earlier);
-    let context = RegisterContext {
-        program: &sample::program(&["9{8}"], false),
-        scheme: sample::SCHEME,
-        now_ms: NOW_MS,
-    };
+    let program = sample::program(&["9{8}"], false);
+    let context = sample::context(&program);
     let read = register::read(source.clone(), &context, |_| ControlFlow::Continue(()));
     let findings = read.map_err(|error| error.to_string())?;
     Ok((signs(&findings), source.remembered(&findings.dialect)))

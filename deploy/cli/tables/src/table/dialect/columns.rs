@@ -1,13 +1,10 @@
 //! Which columns of a file are read and which are not: for a dialect to save, and compared with what one has saved.
 
-use super::{
-    question::{Question, typed},
-    suspects::Suspect,
-};
+use super::{evidence::Question, suspects::Suspect};
 use crate::table::{
     Damage, Findings, SavedHeader,
-    findings::quoted,
-    header::Header,
+    findings::{quoted, typed},
+    header::{Header, UsedColumn},
     names::{Names, folded},
 };
 
@@ -21,12 +18,8 @@ pub(super) struct Columns {
 
 impl Columns {
     pub(super) fn add(&mut self, header: &Header) {
-        let places = header.columns.iter().zip(&header.places);
-        self.read.extend(
-            places.filter_map(|(column, place)| {
-                Some((column.name(), header.cells[(*place)?].clone()))
-            }),
-        );
+        let titled = |column: &UsedColumn| (column.name, header.cells[column.place].clone());
+        self.read.extend(header.used.iter().map(titled));
         for title in header.unread().map(|it| &header.cells[it]) {
             if !self.unread.contains(title) {
                 self.unread.push(title.clone());

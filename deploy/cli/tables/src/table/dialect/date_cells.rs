@@ -5,7 +5,7 @@
 
 use jiff::civil::Date;
 
-use super::question::{Place, Question};
+use super::evidence::{Place, Question};
 use crate::{
     dates::Written,
     table::{CellKind, DateCells, Findings},
@@ -34,12 +34,13 @@ pub(super) fn swapped(day: Date) -> Option<Date> {
 }
 
 impl Conversion {
-    pub(super) fn add(&mut self, cell: &str, kind: CellKind, place: Place) {
-        let Ok(written) = Written::parse(cell, None) else {
+    /// `kind`: `None` in a text.
+    pub(super) fn add(&mut self, written: &Written, kind: Option<&CellKind>, place: Place) {
+        let Some(kind) = kind else {
             return;
         };
-        let sample = match (kind, written.by_order(), written.day(None, None, None)) {
-            (CellKind::Plain, Some([dmy, mdy, _]), _) if dmy.is_some() != mdy.is_some() => {
+        let sample = match (kind, written.readings, written.day(None, None, None)) {
+            (CellKind::Plain, [dmy, mdy, _], _) if dmy.is_some() != mdy.is_some() => {
                 &mut self.texts
             }
             (CellKind::Date, _, Ok(day)) if swapped(day).is_none() => &mut self.certain,
@@ -93,13 +94,7 @@ impl Conversion {
                 (what, &[DateCells::Swapped, DateCells::Stored])
             }
         };
-        Some(Question {
-            what,
-            options: options
-                .iter()
-                .map(|it| format!("--date-cells {it}"))
-                .collect(),
-            remedy: "import the original export instead".to_owned(),
-        })
+        let remedy = "import the original export instead";
+        Some(Question::new(what, "--date-cells", options, remedy))
     }
 }

@@ -2,130 +2,57 @@
 //!
 //! Invariant: `1,250` is never taken for a thousand because of a guess: only an option, or a number such as `1,234.5`, makes it one.
 
-use super::question::{Place, Question};
-use crate::table::{
-    DecimalMark,
-    DecimalMark::{Comma, Point},
-    Setting, plain,
+use super::evidence::{Evidence, Place, Question};
+use crate::{
+    counts::is_digits,
+    table::{
+        DecimalMark::{self, Comma, Point},
+        Setting, plain,
+    },
 };
 
-const ARABIC_DECIMAL: char = '\u{66b}';
-const ARABIC_THOUSANDS: char = '\u{66c}';
+const MARKS: [DecimalMark; 2] = [Point, Comma];
 
-/// A number that has a mark.
-#[derive(Debug)]
-pub(super) struct Number {
-    /// Without marks.
-    digits: String,
-    /// How many of them follow the last mark.
-    last_group: usize,
-    shape: Shape,
-    /// What follows the number.
-    unit: String,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Shape {
-    /// `12,5`, or with thousands, `1.234,5`.
-    Decimal {
-        mark: DecimalMark,
-        has_thousands: bool,
-    },
-    /// `1.234.567`, with the decimal mark that this implies, or `1 234`.
-    Whole(Option<DecimalMark>),
-    /// `1,250`.
-    Open(DecimalMark),
-}
+/// The Arabic marks of decimals and of thousands.
+const ARABIC_MARKS: [char; 2] = ['\u{66b}', '\u{66c}'];
 
 /// What the numbers show. Arrays are indexed by [`DecimalMark`].
 #[derive(Default)]
 pub(super) struct Numbers {
-    /// The first number that has this decimal mark for certain.
-    shown: [Option<Place>; 2],
-    /// Whether one of them separates thousands by the other mark.
-    has_thousands: [bool; 2],
-    /// The first number with this mark and two readings.
-    open: [Option<Place>; 2],
+    marks: Evidence<2>,
+    /// The first number such as `1,250` that this decimal mark makes a thousand.
+    thousand: [Option<Place>; 2],
+    /// Whether a number such as `1,234.5` shows that the table separates thousands.
+    has_thousands: bool,
 }
 
-impl DecimalMark {
-    const fn of(letter: char) -> Option<Self> {
-        match letter {
-            '.' => Some(Point),
-            ',' => Some(Comma),
-            _ => None,
-        }
+/// A number under each [`DecimalMark`], with a decimal point and no other mark. Neither: the dialect does not change the cell.
+pub(super) fn readings(cell: &str, is_workbook: bool) -> [Option<String>; 2] {
+    let text = plain(cell);
+    let end = text.find(|letter: char| !letter.is_ascii_digit() && !"., '’".contains(letter));
+    let (number, unit) = text.split_at(end.unwrap_or(text.len()));
+    let number = number.trim_end();
+    let has_exponent = unit.starts_with(['e', 'E']) && unit.contains(char::is_numeric);
+    // A workbook's number cells have a point in every country, so that point neither decides nor needs a decision.
+    if has_exponent || is_digits(number) || is_workbook && cell.parse::<f64>().is_ok() {
+        return [None, None];
     }
-
-    const fn other(self) -> Self {
-        match self {
-            Point => Comma,
-            Comma => Point,
-        }
-    }
-}
-
-impl Number {
-    /// `None`: the dialect does not change the cell. A workbook's number cells have a point in every country, so there it decides
-    /// nothing and needs no decision.
-    pub(super) fn parse(cell: &str, is_workbook: bool) -> Option<Self> {
-        if cell.bytes().all(|it| it.is_ascii_digit()) {
-            return None;
-        }
-        let text = plain(cell);
-        let end = text.find(|it: char| !it.is_ascii_digit() && !"., '’".contains(it));
-        let (number, unit) = text.split_at(end.unwrap_or(text.len()));
-        let number = number.trim_end();
-        let marks: Vec<_> = number.chars().filter(|it| !it.is_ascii_digit()).collect();
-        let groups: Vec<_> = number.split(|it: char| !it.is_ascii_digit()).collect();
-        let (last, before) = marks.split_last()?;
-        let has_exponent =
-            unit.contains(|it: char| it.is_ascii_digit()) && unit.starts_with(['e', 'E']);
-        if has_exponent
-            || groups.contains(&"")
-            || (is_workbook && marks == ['.'] && !cell.contains(ARABIC_DECIMAL))
-        {
-            return None;
-        }
-        let is_grouped = |marks: &[char]| {
-            marks.iter().all(|it| *it == marks[0]) && are_thousands(&groups[..=marks.len()])
+    ['.', ','].map(|mark| {
+        // `plain` has made the Arabic marks a decimal point and a comma between thousands.
+        let mark = if cell.contains(ARABIC_MARKS) {
+            '.'
+        } else {
+            mark
         };
-        let shape = match (DecimalMark::of(*last), before) {
-            (Some(mark), []) if !is_grouped(&marks) || cell.contains(ARABIC_DECIMAL) => {
-                Shape::Decimal {
-                    mark,
-                    has_thousands: false,
-                }
-            }
-            (Some(mark), []) if !cell.contains(ARABIC_THOUSANDS) => Shape::Open(mark),
-            (mark, _) if is_grouped(&marks) => Shape::Whole(mark.map(DecimalMark::other)),
-            (Some(mark), [first, ..]) if first != last && is_grouped(before) => Shape::Decimal {
-                mark,
-                has_thousands: DecimalMark::of(*first).is_some(),
-            },
-            _ => return None,
-        };
-        Some(Self {
-            digits: groups.concat(),
-            last_group: groups.last()?.len(),
-            shape,
-            unit: unit.to_owned(),
-        })
-    }
-
-    /// With a decimal point, and no other mark. `None`: it has two readings.
-    pub(super) fn canonical(&self, decimal_mark: Option<DecimalMark>) -> Option<String> {
-        let has_decimals = match self.shape {
-            Shape::Decimal { .. } => true,
-            Shape::Whole(_) => false,
-            Shape::Open(mark) => mark == decimal_mark?,
-        };
-        let decimals = if has_decimals { self.last_group } else { 0 };
-        let (whole, fraction) = self.digits.split_at(self.digits.len() - decimals);
+        let (whole, fraction) = number.split_once(mark).unwrap_or((number, "0"));
+        let groups: Vec<_> = whole
+            .split(|letter: char| !letter.is_ascii_digit())
+            .collect();
+        let is_number = is_digits(fraction) && (is_digits(whole) || are_thousands(&groups));
         let fraction = fraction.trim_end_matches('0');
         let point = if fraction.is_empty() { "" } else { "." };
-        Some([whole, point, fraction, &self.unit].concat())
-    }
+        is_number.then(|| [&groups.concat(), point, fraction, unit].concat())
+    })
 }
 
 /// As in `1,234,567`, or as in India, `12,34,567`.
@@ -133,28 +60,23 @@ fn are_thousands(groups: &[&str]) -> bool {
     let [first, middle @ .., last] = groups else {
         return false;
     };
-    first.len() <= 3
+    (1..=3).contains(&first.len())
         && !first.starts_with('0')
         && last.len() == 3
-        && middle.iter().all(|it| matches!(it.len(), 2 | 3))
+        && middle.iter().all(|group| matches!(group.len(), 2 | 3))
 }
 
 impl Numbers {
-    pub(super) fn add(&mut self, number: &Number, place: Place) {
-        let (mark, has_thousands) = match number.shape {
-            Shape::Decimal {
-                mark,
-                has_thousands,
-            } => (mark, has_thousands),
-            Shape::Whole(Some(mark)) => (mark, true),
-            Shape::Whole(None) => return,
-            Shape::Open(mark) => {
-                self.open[mark as usize].get_or_insert(place);
-                return;
-            }
-        };
-        self.shown[mark as usize].get_or_insert(place);
-        self.has_thousands[mark as usize] |= has_thousands;
+    pub(super) fn add(&mut self, cell: &str, is_workbook: bool, place: Place) {
+        let readings = readings(cell, is_workbook);
+        let is_open = self.marks.add(place, &readings);
+        let text = plain(cell);
+        if is_open {
+            let mark = if text.contains(',') { Point } else { Comma };
+            self.thousand[mark as usize].get_or_insert(place);
+        }
+        let is_shown = readings[0].is_some() != readings[1].is_some();
+        self.has_thousands |= is_shown && text.matches(['.', ',']).count() > 1;
     }
 
     /// `None`: each number is read by itself.
@@ -164,57 +86,41 @@ impl Numbers {
         has_semicolons: bool,
         setting: &Setting,
     ) -> Result<Option<DecimalMark>, Question> {
-        let shown = match self.shown {
-            [Some(place), None] => Some((Point, place)),
-            [None, Some(place)] => Some((Comma, place)),
-            _ => None,
+        let ask = |(what, marks): (String, Vec<usize>)| {
+            let remedy =
+                "write all numbers with one decimal mark, and without separators of thousands";
+            Question::new(
+                what,
+                "--decimal-mark",
+                marks.into_iter().map(|mark| MARKS[mark]),
+                remedy,
+            )
         };
-        let Some(open) = self.open.into_iter().flatten().min_by_key(|it| it.line) else {
-            return Ok(given.or(shown.map(|(mark, _)| mark)));
+        // Three decimals are as on the display of a pump. Spreadsheet programs separate by semicolons where the comma is the mark.
+        let is_usual = |mark: usize| {
+            let fits_separator = match MARKS[mark] {
+                Point => !has_semicolons || setting.decimal_mark() != Some(Comma),
+                Comma => has_semicolons,
+            };
+            setting.has_three_decimals && fits_separator && self.thousand[mark].is_none()
         };
-        let is_only_open = |mark: DecimalMark| self.open[mark.other() as usize].is_none();
-        let is_bare = self.shown.iter().all(Option::is_none) && setting.has_three_decimals;
-        // Spreadsheet programs separate by semicolons where the comma is the decimal mark.
-        let expects_comma = has_semicolons && setting.decimal_mark() == Some(Comma);
-        match (given, shown) {
-            // A saved option must not outlive a change of the export.
-            (Some(given), Some((mark, place))) if given != mark => Err(ask(
-                format!("{place}: the number has no decimal {given}"),
-                &[mark],
-            )),
-            (Some(given), _) => Ok(Some(given)),
-            (None, Some((mark, _))) if is_only_open(mark) || self.has_thousands[mark as usize] => {
-                Ok(Some(mark))
-            }
-            (None, None) if is_bare && is_only_open(Comma) && has_semicolons => Ok(Some(Comma)),
-            // As on the display of a pump.
-            (None, None) if is_bare && is_only_open(Point) && !expects_comma => Ok(None),
-            (None, Some((mark, _))) => {
-                let open = self.open[mark.other() as usize].unwrap_or(open);
+        let marks = self
+            .marks
+            .settle(given.map(|mark| mark as usize), is_usual, "number");
+        let [mark] = marks.map_err(ask)?[..] else {
+            return Ok(None);
+        };
+        match self.thousand[mark].filter(|_| given.is_none() && !self.has_thousands) {
+            Some(place) => {
                 let what = format!(
-                    "{open}: the {} may separate thousands, since other rows have a decimal {mark}",
-                    mark.other()
+                    "{place}: the mark may separate thousands, since other rows have a decimal {}",
+                    MARKS[mark]
                 );
-                Err(ask(what, &[mark]))
+                Err(ask((what, vec![mark])))
             }
-            (None, None) => {
-                let what = format!(
-                    "{open}: the mark in the number may stand before decimals or separate thousands"
-                );
-                Err(ask(what, &[Point, Comma]))
-            }
+            // A point that only custom has chosen is not saved: it would make a thousand of `1,250` in a later file.
+            None if MARKS[mark] == Point && !self.marks.rules_out(Comma as usize) => Ok(given),
+            None => Ok(Some(MARKS[mark])),
         }
-    }
-}
-
-fn ask(what: String, marks: &[DecimalMark]) -> Question {
-    Question {
-        what,
-        options: marks
-            .iter()
-            .map(|it| format!("--decimal-mark {it}"))
-            .collect(),
-        remedy: "write all numbers with one decimal mark, and without separators of thousands"
-            .to_owned(),
     }
 }

@@ -1,19 +1,16 @@
 //! Columns that are not read, but may be one that the table lacks, or a better choice for one that it has.
 //!
-//! Invariant: a header alone raises no question, because earlier releases read such files correctly. A cell must hold something that
-//! would change the result if it were read.
-
-use std::ops::RangeInclusive;
+//! Invariant: a header alone raises no question. A cell must mean something else than what is read in its place.
 
 use quorate_proto::id_scheme::DefinedScheme;
 
-use super::question::{Question, typed};
+use super::evidence::Question;
 use crate::{
-    counts, dates,
-    dates::Written,
+    counts,
+    dates::{self, Written},
     table::{
         Calendar, DateOrder,
-        findings::quoted,
+        findings::{quoted, typed},
         glossary::{Entry, Kind, OTHER_DATES},
         header::{Header, letter},
         names::{Names, folded},
@@ -27,9 +24,6 @@ const MISFITS_MAX: u64 = 1000;
 
 /// The largest count of tills that points to such a column.
 const SMALL_COUNT_MAX: u32 = 99;
-
-/// The Gregorian years in which two numbers are taken for a month.
-const MONTH_YEARS: RangeInclusive<i16> = 2000..=2099;
 
 /// Bytes of the longest hint that is also a part of unrelated words, as `end` is of `amended`.
 const SHORT_HINT_BYTES_MAX: usize = 4;
@@ -48,11 +42,10 @@ pub(super) struct Suspect {
     rival: Option<(usize, String)>,
     hint: Hint,
     filled: u64,
+    /// The cells that could be such cells.
     fitting: u64,
     /// Whether a cell would change the result.
     matters: bool,
-    /// Whether a cell would change it if it were a month or a year.
-    may_matter: bool,
 }
 
 /// How clearly a header points to a column, the clearest first.
@@ -65,54 +58,41 @@ enum Hint {
     None,
 }
 
-#[derive(PartialEq)]
-enum Fit {
-    No,
-    /// It could be such a cell, but need not be, or changes nothing.
-    Idle,
-    /// It would matter as a month or a year, but other numbers look the same. So it counts only if most cells fit.
-    Vague,
-    Matters,
-}
-
 /// All pairs that the header allows and no option has decided, the clearest first.
 pub(super) fn suspects(header: &Header, names: &Names<'_>) -> Vec<Suspect> {
-    let undecided = header
+    let mut suspects = Vec::new();
+    for place in header
         .unread()
-        .filter(|it| !names.is_taken(&folded(&header.cells[*it])));
-    let columns = (0..header.columns.len())
-        .filter(|it| names.setting.only_column.is_none_or(|only| only == *it));
-    let pairs = undecided.flat_map(|place| columns.clone().map(move |column| (place, column)));
-    let mut suspects: Vec<_> = pairs
-        .filter_map(|(place, column)| Suspect::new(header, names, place, column))
-        .collect();
-    suspects.sort_by_key(|it| it.hint);
+        .filter(|place| !names.is_taken(&folded(&header.cells[*place])))
+    {
+        let columns = (0..names.columns.len()).filter(|column| names.setting.reads(*column));
+        suspects.extend(columns.filter_map(|column| Suspect::new(header, names, place, column)));
+    }
+    suspects.sort_by_key(|suspect| suspect.hint);
     suspects
 }
 
 /// One for each unread column that should probably be read.
-pub(super) fn questions<'a>(suspects: impl Iterator<Item = &'a Suspect>) -> Vec<Question> {
-    let mut asked = Vec::new();
+pub(super) fn questions(suspects: &[Suspect]) -> Vec<Question> {
+    let mut asked = std::collections::HashSet::new();
     let first = suspects
-        .filter(|it| it.matters && it.is_likely() || it.may_matter && it.mostly_fits())
-        .filter(|it| {
-            let is_new = !asked.contains(&&it.title);
-            asked.push(&it.title);
-            is_new
-        });
+        .iter()
+        .filter(|suspect| suspect.matters && suspect.is_likely() && asked.insert(&suspect.title));
     first.map(Suspect::question).collect()
 }
 
 impl Suspect {
     fn new(header: &Header, names: &Names<'_>, place: usize, column: usize) -> Option<Self> {
-        let (title, name) = (&header.cells[place], header.columns[column].name());
-        let (entry, is_named) = (
-            Entry::of(name),
-            names.likeness(column, &folded(title)).is_some(),
-        );
-        let rival = header.places[column].map(|it| (it, header.cells[it].clone()));
-        let mut choices = names.setting.choices.iter();
-        if entry.kind == Kind::Choice && !choices.any(|it| it.column == name && !it.is_default) {
+        let (title, name) = (&header.cells[place], names.columns[column].name());
+        let (entry, setting) = (Entry::of(name), names.setting);
+        let is_named = names.likeness(column, &folded(title)).is_some();
+        let rival = header
+            .place(column)
+            .map(|place| (place, header.cells[place].clone()));
+        let mut choices = setting.choices.iter();
+        if entry.kind == Kind::Choice
+            && !choices.any(|choice| choice.column == name && !choice.is_default)
+        {
             return None;
         }
         let hint = match &rival {
@@ -124,16 +104,15 @@ impl Suspect {
                 (is_named && is_critical && !is_chosen).then_some(Hint::None)?
             }
             // A program that depends on the members requires their column.
-            None if name == "members" => return None,
-            None if name == "own_site" && !names.setting.needs_own_site => return None,
+            None if name == "members" || name == "own_site" && !setting.needs_own_site => {
+                return None;
+            }
             None if is_named => Hint::Clear,
-            None => match hint(title, entry.hints) {
-                Hint::None if entry.needs_hint => return None,
-                Hint::None if entry.kind.is_day() && hint(title, OTHER_DATES) != Hint::None => {
-                    return None;
-                }
-                found => found,
-            },
+            None => {
+                let is_other_date = entry.kind.is_day() && hint(title, OTHER_DATES) != Hint::None;
+                let found = hint(title, entry.hints);
+                (found != Hint::None || !entry.needs_hint && !is_other_date).then_some(found)?
+            }
         };
         Some(Self {
             place,
@@ -145,29 +124,30 @@ impl Suspect {
             filled: 0,
             fitting: 0,
             matters: false,
-            may_matter: false,
         })
     }
 
     pub(super) fn add(&mut self, cells: &[String], names: &Names<'_>) {
+        let cell = |place: usize| cells.get(place).map_or("", String::as_str);
         let is_given_up =
             self.hint == Hint::None && self.fitting == 0 && self.filled >= MISFITS_MAX;
-        let Some(cell) = cells
-            .get(self.place)
-            .filter(|it| !it.is_empty() && !is_given_up)
-        else {
+        if cell(self.place).is_empty() || is_given_up {
             return;
-        };
-        let fit = match &self.rival {
+        }
+        // `None`: the cell cannot be one of this column.
+        let matters = match &self.rival {
             Some((place, _)) => {
-                self.fit_beside(cell, cells.get(*place).map_or("", String::as_str), names)
+                let (own, read) = (
+                    self.meanings(cell(self.place), names),
+                    self.meanings(cell(*place), names),
+                );
+                (!own.is_empty()).then(|| own.iter().all(|meaning| !read.contains(meaning)))
             }
-            None => self.fit(cell, names),
+            None => self.would_matter(cell(self.place), names),
         };
         self.filled += 1;
-        self.fitting += u64::from(fit != Fit::No);
-        self.matters |= fit == Fit::Matters;
-        self.may_matter |= fit == Fit::Vague;
+        self.fitting += u64::from(matters.is_some());
+        self.matters |= matters == Some(true);
     }
 
     /// Whether it seems to be the missing column, and only today's cells change nothing. A saved dialect must not ignore it unasked.
@@ -181,112 +161,79 @@ impl Suspect {
     }
 
     fn is_likely(&self) -> bool {
-        self.hint != Hint::None || self.mostly_fits()
+        self.hint != Hint::None || self.fitting * 2 >= self.filled
     }
 
-    const fn mostly_fits(&self) -> bool {
-        self.fitting * 2 >= self.filled
-    }
-
-    /// For a column that the table lacks.
-    fn fit(&self, cell: &str, names: &Names<'_>) -> Fit {
-        let (setting, is_hinted) = (names.setting, self.hint != Hint::None);
+    /// Whether a cell says something else than the lack of its column does. `None`: it cannot be one of that column.
+    fn would_matter(&self, cell: &str, names: &Names<'_>) -> Option<bool> {
+        let (setting, word, is_hinted) = (names.setting, folded(cell), self.hint != Hint::None);
         let is_number = || cell.chars().all(char::is_numeric);
-        let matters_if = |fits| if fits { Fit::Matters } else { Fit::No };
         match self.kind {
             // A last day that cannot be parsed is still one.
             Kind::LastDay if self.hint == Hint::Clear => {
-                let word = folded(cell);
-                matters_if(!word.is_empty() && NO_DAYS.split(' ').all(|it| it != word))
+                (!word.is_empty() && NO_DAYS.split(' ').all(|none| none != word)).then_some(true)
             }
             // Postal codes and customer numbers look like day numbers.
-            Kind::FirstDay | Kind::LastDay | Kind::PastDay if !is_hinted && is_number() => Fit::No,
+            kind if kind.is_day() && !is_hinted && is_number() => None,
             Kind::FirstDay | Kind::LastDay | Kind::PastDay => {
-                match Written::parse_day(cell, None, setting.zone.as_ref()) {
-                    Err(_) => self.fit_of_month(cell, names),
-                    Ok(day) if self.would_limit(&day, names) => Fit::Matters,
-                    Ok(_) => Fit::Idle,
-                }
+                // `12.2045` may be a latitude, and `10/12` the number of a flat.
+                let is_clear = |month: &Written| {
+                    is_hinted || month.year().is_some() && !cell.contains(['.', ','])
+                };
+                let month = || {
+                    Written::parse_month(cell)
+                        .or_else(|| Written::parse_month(&format!("{cell}-01")))
+                };
+                let first = match Written::parse_day(cell, None, setting.zone.as_ref()) {
+                    Ok(day) => days(day, names).min(),
+                    // `3/1250` is the number of a house.
+                    Err(_) => Some(
+                        days(month().filter(is_clear)?, names)
+                            .find(|day| day.year() / 100 == 20)?,
+                    ),
+                };
+                // Days of birth and of registration are never in the future.
+                let is_future = first
+                    .zip(setting.today)
+                    .is_some_and(|(day, today)| day > today);
+                Some(is_future || is_hinted && self.kind == Kind::LastDay)
             }
-            Kind::Time => matters_if(dates::time(cell).is_ok() && !cell.starts_with("0.")),
-            Kind::Count | Kind::Amount => {
-                let count = counts::quantity(cell.trim_start_matches("till-"));
-                matters_if(count.is_some_and(|it| it <= SMALL_COUNT_MAX))
-            }
-            Kind::Choice => match setting.choice(self.name, cell) {
-                Some(choice) if choice.is_default => Fit::Idle,
-                Some(_) => Fit::Matters,
+            Kind::Time => (dates::time(cell).is_ok() && !cell.starts_with("0.")).then_some(true),
+            Kind::Count | Kind::Amount => (counts::quantity(cell.trim_start_matches("till-"))?
+                <= SMALL_COUNT_MAX)
+                .then_some(true),
+            Kind::Choice => {
                 // A product may have a name that the program lacks. An `item` may also be the number of its line.
-                None => matters_if(
-                    is_hinted
-                        && self.name == "product"
-                        && !setting.has_named_product
-                        && !is_number(),
-                ),
-            },
+                let is_product = is_hinted
+                    && self.name == "product"
+                    && !setting.has_named_product
+                    && !is_number();
+                let choice = setting.choice(self.name, cell);
+                choice
+                    .map(|choice| !choice.is_default)
+                    .or(is_product.then_some(true))
+            }
             Kind::Unit => {
-                let (word, mut known) = (folded(cell), setting.units.iter().map(|(name, _)| name));
                 // A single letter may be a grade or a size.
                 let usual = usual_unit(&word).filter(|_| is_hinted || cell.len() > 1);
                 let is_word = word.starts_with(char::is_alphabetic) && !counts::names_pieces(&word);
-                if usual.is_none() && !(self.hint == Hint::Clear && is_word) {
-                    Fit::No
-                } else if known.any(|it| {
-                    word.trim_end_matches('s') == it.trim_end_matches('s')
-                        || usual.is_some() && usual_unit(it) == usual
-                }) {
-                    Fit::Idle
-                } else {
-                    Fit::Matters
-                }
+                let is_same = |(name, _): &(String, _)| {
+                    word.trim_end_matches('s') == name.trim_end_matches('s')
+                        || usual.is_some() && usual_unit(name) == usual
+                };
+                (usual.is_some() || self.hint == Hint::Clear && is_word)
+                    .then(|| !setting.units.iter().any(is_same))
             }
-            Kind::Text | Kind::Id | Kind::Degrees => Fit::Matters,
-        }
-    }
-
-    /// For a cell that is no day. A permit may also end with a month or a year.
-    fn fit_of_month(&self, cell: &str, names: &Names<'_>) -> Fit {
-        let text = plain(cell);
-        let is_year = text.len() == 4 && text.bytes().all(|it| it.is_ascii_digit());
-        let written = Written::parse_month(&if is_year {
-            format!("{text}-01")
-        } else {
-            text.clone()
-        });
-        // `3/1250` is the number of a house.
-        let is_near =
-            |it: &Written| readings(it, names).any(|day| MONTH_YEARS.contains(&day.year()));
-        let Some(month) = written.filter(is_near) else {
-            return Fit::No;
-        };
-        // `12.2045` may be a latitude, `202601` the number of a customer, and `10/12` that of a flat.
-        let is_clear = month.year().is_some()
-            && !text
-                .chars()
-                .all(|it| it.is_ascii_digit() || ".,".contains(it))
-            && !text.starts_with('-');
-        match (self.would_limit(&month, names), is_clear) {
-            (_, false) if self.hint == Hint::None => Fit::No,
-            (true, true) => Fit::Matters,
-            (true, false) => Fit::Vague,
-            (false, _) => Fit::Idle,
-        }
-    }
-
-    /// Whether this day would limit a ration if the column were read.
-    fn would_limit(&self, day: &Written, names: &Names<'_>) -> bool {
-        (self.hint != Hint::None && self.kind == Kind::LastDay) || is_future(day, names)
-    }
-
-    /// For a column that the table has. `read`: its cell in the same row.
-    fn fit_beside(&self, cell: &str, read: &str, names: &Names<'_>) -> Fit {
-        let own = self.meanings(cell, names);
-        if own.is_empty() {
-            Fit::No
-        } else if self.meanings(read, names).iter().any(|it| own.contains(it)) {
-            Fit::Idle
-        } else {
-            Fit::Matters
+            // The metres of a national grid are of no use.
+            Kind::Degrees => (plain(cell)
+                .replace(',', ".")
+                .trim_end_matches('°')
+                .parse::<f64>()
+                .ok()?
+                .abs()
+                <= 180.0)
+                .then_some(true),
+            Kind::Text | Kind::Id => Some(true),
         }
     }
 
@@ -296,19 +243,17 @@ impl Suspect {
         let only = match self.kind {
             Kind::FirstDay | Kind::LastDay | Kind::PastDay => {
                 let written = Written::parse_day(cell, setting.today, setting.zone.as_ref());
-                return written
-                    .iter()
-                    .flat_map(|it| readings(it, names))
-                    .map(|it| it.to_string())
-                    .collect();
+                let days = written.into_iter().flat_map(|written| days(written, names));
+                return days.map(|day| day.to_string()).collect();
             }
             Kind::Unit => usual_unit(&folded(cell)).map(str::to_owned),
-            Kind::Choice => setting.choice(self.name, cell).map(|it| it.id.clone()),
-            Kind::Count | Kind::Amount => plain(cell)
-                .replace(',', ".")
-                .parse::<f64>()
-                .ok()
-                .map(|it| it.to_string()),
+            Kind::Choice => setting
+                .choice(self.name, cell)
+                .map(|choice| choice.id.clone()),
+            Kind::Count | Kind::Amount => {
+                let number = plain(cell).replace(',', ".").parse::<f64>();
+                number.ok().map(|number| number.to_string())
+            }
             Kind::Id | Kind::Text | Kind::Degrees | Kind::Time => {
                 let fits = setting.is_id.as_ref().is_none_or(|is_id| is_id(cell));
                 fits.then(|| DefinedScheme::normalize(&counts::unformatted(cell)).to_string())
@@ -341,28 +286,23 @@ impl Suspect {
     }
 }
 
-/// Whether it is after today under every reading. Days of birth and of registration never are.
-fn is_future(written: &Written, names: &Names<'_>) -> bool {
-    let first = readings(written, names).min();
-    first
-        .zip(names.setting.today)
-        .is_some_and(|(day, today)| day > today)
-}
-
-/// The days that it can be under the options.
-fn readings(written: &Written, names: &Names<'_>) -> impl Iterator<Item = jiff::civil::Date> {
-    let (setting, given) = (names.setting, names.options.and_then(|it| it.date_order));
-    let calendar = names.options.and_then(|it| it.calendar).or_else(|| {
-        let year = written.year()?;
-        setting
-            .calendars()
-            .chain(Calendar::OTHERS)
-            .find(|it| it.has_year(year))
-    });
+/// The days that a date can be under the options.
+fn days(written: Written, names: &Names<'_>) -> impl Iterator<Item = jiff::civil::Date> {
+    let (setting, given) = (
+        names.setting,
+        names.options.and_then(|options| options.date_order),
+    );
+    let calendar = names
+        .options
+        .and_then(|options| options.calendar)
+        .or_else(|| {
+            let (year, mut all) = (written.year()?, setting.calendars().chain(Calendar::OTHERS));
+            all.find(|calendar| calendar.has_year(year))
+        });
     let orders = DateOrder::ALL
-        .into_iter()
-        .filter(move |it| given.is_none_or(|given| given == *it));
-    orders.filter_map(move |it| written.day(Some(it), calendar, setting.today).ok())
+        .map(|order| given.or(Some(order)))
+        .into_iter();
+    orders.filter_map(move |order| written.day(order, calendar, setting.today).ok())
 }
 
 /// `hints`: separated by spaces.

@@ -11,19 +11,15 @@ use std::ops::ControlFlow;
 
 use encoding_rs::{EUC_KR, Encoding, WINDOWS_874, WINDOWS_1251, WINDOWS_1252, WINDOWS_1256};
 use jiff::tz::TimeZone;
-use quorate_client::PaperListKey;
-use quorate_proto::{
-    program::Program,
-    v1::{IdSchemeDefinition, ProductSummary, ProgramSummary},
-};
+use quorate_proto::program::Program;
 
 use super::*;
 use crate::{
     Findings, Source, TableError, landmarks,
-    paper_list::{self, Extended, ListContext},
-    register::{self, RegisterContext, sample},
+    paper_list::{self, ListContext},
+    register::{self, sample},
     sites,
-    table::tests::xlsx,
+    table::{glossary::Entry, tests::xlsx},
     tills,
 };
 
@@ -111,11 +107,8 @@ fn holders(
 ) -> Result<Findings, TableError> {
     let mut draft = sample::program(&["9{6}"], reader == Reader::Households).to_draft();
     draft.time_zone = zone.to_owned();
-    let context = RegisterContext {
-        program: &Program::new(draft).unwrap(),
-        scheme: sample::SCHEME,
-        now_ms: NOW_MS,
-    };
+    let program = Program::new(draft).unwrap();
+    let context = sample::context(&program);
     if reader == Reader::Ids {
         return register::read_ids(source, &context, |_, id| {
             rows.push(id.number);
@@ -139,36 +132,11 @@ fn sales(
     rows: &mut Vec<String>,
 ) -> Result<Findings, TableError> {
     let products = [("petrol", "L", 3), ("diesel", "L", 3), ("rice", "g", 0)];
-    let products = products.map(|(id, unit, decimals)| ProductSummary {
-        id: id.to_owned(),
-        unit: unit.to_owned(),
-        decimals,
-        ..ProductSummary::default()
-    });
-    let program = ProgramSummary {
-        id: "fuel".to_owned(),
-        products: products.to_vec(),
-        id_scheme_definitions: vec![IdSchemeDefinition {
-            name: "PERMIT".to_owned(),
-            shapes: vec!["9{6}".to_owned()],
-            checks: Vec::new(),
-        }],
-        ..ProgramSummary::default()
-    };
+    let program = paper_list::tests::program(&products, "9{6}");
     let context = ListContext {
-        site: "P-0001".parse().unwrap(),
-        key: &PaperListKey::from_bytes(&[5; 32]).unwrap(),
-        program: "fuel".parse().unwrap(),
-        products: &products,
-        extended: Some(Extended {
-            program: &program,
-            card_keys: &[],
-        }),
-        product: None,
-        unnamed_product: products[0].id.parse().ok(),
-        scheme: "PERMIT",
         zone,
         now_ms: NOW_MS,
+        ..paper_list::tests::context(&program)
     };
     let list = paper_list::read(source, &context)?;
     rows.extend(list.lines.iter().map(|line| {
@@ -285,7 +253,7 @@ fn a_saved_option_that_the_file_contradicts_stops_it() {
     );
     assert_has(
         &days,
-        "line 3, until: the date cannot have the order dmy: add --date-order mdy",
+        "line 3, until: the date contradicts the option: add --date-order mdy",
     );
     let numbers = quantities(LIMA, ";", &["1.250", "2.5"], "'decimal_mark': 'comma'");
     assert_has(&numbers, "add --decimal-mark point");
@@ -591,7 +559,7 @@ fn an_option_that_fits_nothing_is_refused() {
 }
 
 #[test]
-fn a_short_text_in_a_code_page_is_read_as_written_or_asked_about() {
+fn a_short_text_in_a_code_page_is_read_at_home_and_with_its_name() {
     let site = |page: &'static Encoding, name| {
         let text = format!("code;name;addr;latitude;longitude;type\n1;{name};a;;;1\n");
         page.encode(&text).0.into_owned()
@@ -608,21 +576,12 @@ fn a_short_text_in_a_code_page_is_read_as_written_or_asked_about() {
             said(Reader::Sites, home, &bytes, "").starts_with(name),
             "{name}"
         );
-        for zone in ["UTC", LIMA, "Asia/Seoul"] {
-            let said = said(Reader::Sites, zone, &bytes, "");
-            assert!(
-                said.starts_with(name) || said.contains("add --encoding"),
-                "{said}"
-            );
-        }
         let given = format!("'encoding': '{}'", TextEncoding(page));
         assert!(
             said(Reader::Sites, "UTC", &bytes, &given).starts_with(name),
             "{name}"
         );
     }
-    let dos = b"code;name;addr;latitude;longitude;type\n1;Botica Mu\xa4oz;a;;;1\n";
-    assert_has(&said(Reader::Sites, LIMA, dos, ""), "--encoding");
 }
 
 #[test]

@@ -1,13 +1,11 @@
 //! Writes the dates and numbers of a row as every reader takes them: `2026-12-31 09:05:00` and `1234.5`.
 
-use jiff::{civil::Date, tz::TimeZone};
-
-use super::{UsedColumn, date_cells::swapped, numbers::Number};
+use super::{date_cells::swapped, numbers};
 use crate::{
     dates::Written,
     table::{
         Calendar, CellKind, DateCells, DateOrder, DecimalMark, Fault, MonthCells, glossary::Kind,
-        text::NOT_TEXT,
+        header::Header, names::Names, row::NOT_TEXT,
     },
 };
 
@@ -19,30 +17,25 @@ const ONLY_MONTH: &str = "shows no day of the month: write the whole date";
 const ONLY_MONTH_WITH_OPTIONS: &str = "shows no day of the month: write the whole date, or add --month-cells last or --month-cells first";
 
 /// Applies a dialect.
-pub(in crate::table) struct Translator {
+pub(in crate::table) struct Translator<'a> {
+    pub(super) names: &'a Names<'a>,
     pub(super) is_workbook: bool,
-    /// Whether the user can give options.
-    pub(super) has_options: bool,
     pub(super) mark: Option<DecimalMark>,
     pub(super) order: Option<DateOrder>,
     /// `None`: the Gregorian one, because nothing spoke against it.
     pub(super) calendar: Option<Calendar>,
-    pub(super) today: Option<Date>,
-    pub(super) zone: Option<TimeZone>,
-    pub(super) date_cells: Option<DateCells>,
-    pub(super) month_cells: Option<MonthCells>,
 }
 
-impl Translator {
+impl Translator<'_> {
     /// The cells that change, each with its column. One that is no date or number stays, and its reader says why.
     pub(in crate::table) fn row(
         &self,
         cells: &[String],
         kinds: &[CellKind],
-        used: &[UsedColumn],
+        header: &Header,
     ) -> Result<Vec<(usize, String)>, Fault> {
         let mut changed = Vec::new();
-        for column in used {
+        for column in header.read_by(self.names.setting) {
             let Some(cell) = cells.get(column.place).filter(|it| !it.is_empty()) else {
                 continue;
             };
@@ -67,14 +60,19 @@ impl Translator {
                     .day(cell, stored, column.kind)
                     .map_err(|why| Fault::new(column.name, why))?,
             };
-            changed.extend(text.map(|text| (column.column, text)));
+            changed.extend(text.map(|text| (column.index, text)));
         }
         Ok(changed)
     }
 
     /// The unit of the header goes into the cell, so that the reader refuses it for a product with another.
     fn number(&self, cell: &str, unit: Option<&str>) -> Option<String> {
-        let number = Number::parse(cell, self.is_workbook).and_then(|it| it.canonical(self.mark));
+        let number = match numbers::readings(cell, self.is_workbook) {
+            [Some(one), Some(other)] if one != other => {
+                self.mark.map(|mark| [one, other][mark as usize].clone())
+            }
+            [one, other] => one.or(other),
+        };
         let text = number.as_deref().unwrap_or(cell);
         match unit.filter(|_| text.ends_with(char::is_numeric)) {
             Some(unit) => Some(format!("{text} {unit}")),
@@ -88,13 +86,16 @@ impl Translator {
         stored: CellKind,
         kind: Kind,
     ) -> Result<Option<String>, &'static str> {
+        let (setting, options) = (self.names.setting, self.names.options);
+        let month_cells = options.and_then(|options| options.month_cells);
+        let date_cells = options.and_then(|options| options.date_cells);
         // Only the Gregorian calendar is sure to end its months where `last_of_month` does.
         let is_gregorian = |it: &Written| it.year().is_some_and(|year| year / 100 == 20);
         let is_permit = matches!(kind, Kind::FirstDay | Kind::LastDay);
         let written = if is_permit {
-            Written::parse_day(cell, self.today, self.zone.as_ref())
+            Written::parse_day(cell, setting.today, setting.zone.as_ref())
         } else {
-            Written::parse(cell, self.today)
+            Written::parse(cell, setting.today)
         };
         // `201201` may also be a day with a short year.
         let may_be_month = is_permit && written.is_err() && !cell.chars().all(char::is_numeric);
@@ -103,8 +104,8 @@ impl Translator {
         // A class that begins in a month begins on its first day.
         let is_month =
             (stored == CellKind::Month || typed_month.is_some()) && kind != Kind::FirstDay;
-        if is_month && self.month_cells.is_none() {
-            return Err(if self.has_options {
+        if is_month && month_cells.is_none() {
+            return Err(if options.is_some() {
                 ONLY_MONTH_WITH_OPTIONS
             } else {
                 ONLY_MONTH
@@ -117,8 +118,8 @@ impl Translator {
         if self.calendar.is_none() && written.year().is_some_and(Calendar::is_foreign) {
             return Err(OTHER_CALENDAR);
         }
-        let day = written.day(self.order, self.calendar, self.today)?;
-        let day = match (stored, self.date_cells, self.month_cells) {
+        let day = written.day(self.order, self.calendar, setting.today)?;
+        let day = match (stored, date_cells, month_cells) {
             (CellKind::Date, Some(DateCells::Swapped), _) => swapped(day).unwrap_or(day),
             (.., Some(MonthCells::Last)) if is_month => day.last_of_month(),
             _ => day,

@@ -2,23 +2,17 @@
 
 use std::{cmp::Reverse, collections::BTreeMap, mem, ops::ControlFlow};
 
-use calamine::Dimensions;
+use calamine::{Data, Dimensions};
 
+use super::{inspect::Position, value};
 use crate::{
     limits::{ROW_BYTES_MAX, ROW_CELLS_MAX},
-    table::{
-        CellKind, Visitor,
-        header::{Header, Holds},
-        text::TOO_LONG,
-    },
+    table::{CellKind, Visitor, glossary::Kind, header::Header, row::TOO_LONG},
 };
 
-/// The row and the column of a cell, each from 0.
-pub(super) type Position = (u32, u32);
-
 pub(super) struct Rows<'a> {
-    /// Rows are filled up to this many cells: a workbook does not store empty ones.
-    width: usize,
+    header: Option<&'a Header>,
+    is_1904: bool,
     visit: Visitor<'a>,
     /// From 0.
     row: u32,
@@ -35,18 +29,20 @@ pub(super) struct Rows<'a> {
 impl<'a> Rows<'a> {
     /// Of the `merged` cells, only those count that begin below the header, in a column that is used and has no quantities.
     pub(super) fn new(
-        header: Option<&Header>,
+        header: Option<&'a Header>,
         mut merged: Vec<Dimensions>,
+        is_1904: bool,
         visit: Visitor<'a>,
     ) -> Self {
         merged.retain(|Dimensions { start, .. }| {
-            let header = header.filter(|it| u64::from(start.0) >= it.line);
-            let holds = header.and_then(|it| it.holds(start.1 as usize));
-            holds.is_some_and(|it| it != Holds::Quantity)
+            let header = header.filter(|header| u64::from(start.0) >= header.line);
+            let kind = header.and_then(|header| header.kind(start.1 as usize));
+            kind.is_some_and(|kind| kind != Kind::Amount)
         });
         merged.sort_unstable_by_key(|it| Reverse(it.start));
         Self {
-            width: header.map_or(0, Header::width),
+            header,
+            is_1904,
             visit,
             row: 0,
             cells: Vec::new(),
@@ -57,17 +53,20 @@ impl<'a> Rows<'a> {
         }
     }
 
+    /// `format`: the code of the cell's number format.
     pub(super) fn add(
         &mut self,
         (row, column): Position,
-        text: String,
-        kind: CellKind,
+        value: &Data,
+        format: &str,
     ) -> ControlFlow<()> {
         if row != self.row {
             self.end_row()?;
             self.row = row;
         }
         let column = column as usize;
+        let used = self.header.and_then(|header| header.kind(column));
+        let (text, kind) = value::typed(value, format, used, self.is_1904);
         if text.is_empty() {
             return ControlFlow::Continue(());
         }
@@ -76,7 +75,9 @@ impl<'a> Rows<'a> {
             self.bytes += ROW_BYTES_MAX;
         }
         if self.bytes <= ROW_BYTES_MAX {
-            let width = self.cells.len().max(self.width).max(column + 1);
+            // A workbook does not store empty cells.
+            let width = self.header.map_or(0, Header::width);
+            let width = width.max(self.cells.len()).max(column + 1);
             self.cells.resize(width, String::new());
             self.kinds.resize(width, CellKind::Plain);
             (self.cells[column], self.kinds[column]) = (text, kind);
@@ -84,8 +85,13 @@ impl<'a> Rows<'a> {
         ControlFlow::Continue(())
     }
 
+    /// Passes the last row on. After a break there is none, because a row is taken before it is visited.
+    pub(super) fn finish(mut self) {
+        let _last = self.end_row();
+    }
+
     /// A row that has only the lower parts of merged cells is none: a record that is two rows high counts once.
-    pub(super) fn end_row(&mut self) -> ControlFlow<()> {
+    fn end_row(&mut self) -> ControlFlow<()> {
         let (line, mut cells) = (u64::from(self.row) + 1, mem::take(&mut self.cells));
         let mut kinds = mem::take(&mut self.kinds);
         match mem::take(&mut self.bytes) {

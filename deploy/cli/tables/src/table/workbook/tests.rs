@@ -2,8 +2,10 @@
 
 #![allow(clippy::unwrap_used, reason = "tests")]
 
+mod xls;
+
 use crate::table::{
-    Column, Holds, Layout, read,
+    Column, Layout, read,
     tests::{Sheet, ods, xlsx},
 };
 
@@ -12,7 +14,7 @@ const LAYOUT: Layout = Layout {
     columns: &[
         Column::required(&["id"], &[]),
         Column::optional(&["until"], &[]),
-        Column::optional(&["quantity"], &[]).holding(Holds::Quantity),
+        Column::optional(&["quantity"], &[]),
     ],
     bytes_max: 1 << 20,
     rows_max: 100,

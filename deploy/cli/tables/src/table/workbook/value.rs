@@ -1,16 +1,19 @@
-//! The text that a person would type for the value of a cell.
+//! The text that a person would type for what a cell shows.
+
+use std::cmp::Ordering;
 
 use calamine::{Data, ExcelDateTime, ExcelDateTimeType};
 use jiff::SignedDuration;
 
 use crate::table::{
     CellKind, folded,
+    glossary::Kind,
     row::{ROUNDED, cell},
     usual_unit,
 };
 
 /// Stands for every failed formula: there are more kinds than a row knows by name.
-pub(super) const FAILED: &str = "#VALUE!";
+const FAILED: &str = "#VALUE!";
 
 const DAY_SECONDS: i64 = 24 * 60 * 60;
 
@@ -20,68 +23,144 @@ const ROUNDED_FROM: f64 = 1e15;
 /// Up to here, a stored number can be every whole number.
 const EXACT_MAX: f64 = (1_u64 << f64::MANTISSA_DIGITS) as f64;
 
-/// `is_1904`: whether days are counted from 1904, and not from 1900.
-pub(super) fn typed(value: &Data, is_1904: bool) -> String {
-    match value {
-        Data::String(text) => cell(text),
-        Data::Float(value) => number(*value),
+/// Longest format that Excel accepts, characters.
+const FORMAT_CHARACTERS_MAX: usize = 255;
+
+/// `format`: the code of the cell's number format. `column`: `None` if it is not used. `is_1904`: whether days are counted from
+/// 1904, and not from 1900.
+pub(super) fn typed(
+    value: &Data,
+    format: &str,
+    column: Option<Kind>,
+    is_1904: bool,
+) -> (String, CellKind) {
+    let date = match value {
+        Data::String(text) => return (cell(text), CellKind::Plain),
+        Data::Float(value) if value.is_finite() => {
+            return (shown(*value, format, column), CellKind::Plain);
+        }
+        Data::Int(value) => return (shown(*value as f64, format, column), CellKind::Plain),
+        Data::Error(_) | Data::Float(_) => return (FAILED.to_owned(), CellKind::Plain),
+        Data::Bool(_) | Data::Empty => return (value.to_string(), CellKind::Plain),
         Data::DateTime(days) => date_and_time(days.as_f64(), is_1904),
+        Data::DateTimeIso(text) => text.clone(),
         Data::DurationIso(text) => match text.parse::<SignedDuration>() {
             Ok(duration) => clock(duration.as_secs_f64().round() as i64),
             Err(_) => text.clone(),
         },
-        Data::Error(_) => FAILED.to_owned(),
-        other => other.to_string(),
-    }
+    };
+    // Any day but the first was typed in full, even if the format hides it.
+    let is_month = date.get(7..10) == Some("-01") && Section::of(format, 1.0).hides_day();
+    (
+        date,
+        if is_month {
+            CellKind::Month
+        } else {
+            CellKind::Date
+        },
+    )
 }
 
-/// The kind of a date cell with this [`typed`] text. Any day but the first was typed in full, even if the format hides it.
-pub(super) fn date_kind(text: &str, hides_day: bool) -> CellKind {
-    if hides_day && text.get(7..10) == Some("-01") {
-        CellKind::Month
-    } else {
-        CellKind::Date
-    }
-}
-
-pub(super) fn kind(value: &Data, text: &str, hides_day: bool) -> CellKind {
-    match value {
-        Data::DateTime(_) | Data::DateTimeIso(_) | Data::DurationIso(_) => {
-            date_kind(text, hides_day)
-        }
-        _ => CellKind::Plain,
-    }
-}
-
-/// The code that a format shows a whole number as: with its leading zeros, and after Latin letters. `None`: the format only
-/// decorates the number. Separators between the digits are always decoration, so that a column has one spelling.
-pub(super) fn code(value: f64, shown: &str) -> Option<String> {
-    let is_separator = |letter: char| letter == '-' || letter.is_whitespace();
-    let shown = shown.trim();
-    let (prefix, rest) = shown.split_at(shown.find(|it: char| it.is_ascii_digit())?);
-    let is_name = prefix.starts_with(|it: char| it.is_ascii_alphabetic())
+/// A number with what its format adds to its meaning. The rest of a format is decoration, so that a column has one spelling.
+fn shown(value: f64, format: &str, column: Option<Kind>) -> String {
+    let (digits, section) = (number(value), Section::of(format, value));
+    let (prefix, width) = (section.prefix.trim_start(), section.digits_min);
+    // A code has leading zeros or Latin letters, as under `000000` and `"P-"0000`.
+    let is_name = !prefix.starts_with('-')
         && prefix
             .chars()
-            .all(|it| it.is_ascii_alphabetic() || it == '-');
-    let digits = rest.replace(is_separator, "");
-    let is_padded = prefix.is_empty() && digits.starts_with('0');
-    let is_same = value > 0.0 && digits.trim_start_matches('0') == number(value);
-    let is_whole = digits.bytes().all(|it| it.is_ascii_digit());
-    ((is_name || is_padded) && is_same && is_whole).then(|| format!("{prefix}{digits}"))
+            .all(|letter| letter.is_ascii_alphabetic() || letter == '-');
+    let is_whole = value > 0.0 && digits.bytes().all(|digit| digit.is_ascii_digit());
+    match column {
+        Some(Kind::Amount) => {
+            // 25 g must not become 25 kg.
+            let mut words = section
+                .suffix
+                .trim_end()
+                .rsplit(|letter: char| !letter.is_alphabetic());
+            match words.next().and_then(|word| usual_unit(&folded(word))) {
+                None | Some("l" | "kg") => digits,
+                Some(unit) => format!("{digits} {unit}"),
+            }
+        }
+        None | Some(Kind::Count) => digits,
+        Some(_) if is_name && is_whole && section.has_digits && !section.is_other => {
+            format!("{prefix}{digits:0>width$}")
+        }
+        Some(_) => digits,
+    }
 }
 
-/// A quantity with the unit that its format shows after it, unless that is a litre or a kilogram: 25 g must not become 25 kg.
-pub(super) fn in_rare_unit(value: f64, shown: &str) -> Option<String> {
-    rare_unit(shown).map(|unit| format!("{} {unit}", number(value)))
+/// The part of a number format that applies to a value.
+#[derive(Default)]
+struct Section {
+    /// The text before the first digit.
+    prefix: String,
+    /// The text after the first digit.
+    suffix: String,
+    /// The places from the first `0` on.
+    digits_min: usize,
+    has_digits: bool,
+    /// It has decimals, scales the number, or is none for numbers.
+    is_other: bool,
+    /// The letters outside its texts, which may stand for the parts of a date.
+    letters: String,
 }
 
-/// The unit at the end of a text, if it is one of those.
-pub(super) fn rare_unit(shown: &str) -> Option<&'static str> {
-    let word = shown
-        .trim_end()
-        .rsplit(|it: char| !it.is_alphabetic())
-        .next()?;
-    usual_unit(&folded(word)).filter(|unit| !["l", "kg"].contains(unit))
+impl Section {
+    /// Without conditions such as `[<=9999]`, it is the first section, which is for numbers above 0.
+    fn of(format: &str, value: f64) -> Self {
+        let (mut section, mut applies) = (Self::default(), true);
+        let mut letters = format.chars().take(FORMAT_CHARACTERS_MAX);
+        while let Some(letter) = letters.next() {
+            let mut until =
+                |end| -> String { letters.by_ref().take_while(|next| *next != end).collect() };
+            match letter {
+                ';' if applies => break,
+                ';' => (section, applies) = (Self::default(), true),
+                '"' => section.add_text(&until('"')),
+                '[' => applies &= meets(value, &until(']')),
+                '\\' => section.add_text(&String::from_iter(letters.next())),
+                // The next character only takes room.
+                '_' | '*' => drop(letters.next()),
+                '0' | '#' | '?' => {
+                    section.has_digits = true;
+                    section.digits_min += usize::from(letter == '0' || section.digits_min > 0);
+                }
+                '.' | ',' | '%' | '/' | '@' | 'e' | 'E' => section.is_other = true,
+                _ => {
+                    section.letters.push(letter.to_ascii_lowercase());
+                    section.add_text(letter.encode_utf8(&mut [0; 4]));
+                }
+            }
+        }
+        if applies { section } else { Self::default() }
+    }
+
+    fn add_text(&mut self, text: &str) {
+        if self.has_digits {
+            self.suffix += text;
+        } else {
+            self.prefix += text;
+        }
+    }
+
+    /// Whether it shows a year, but no day, as `mmm-yy` does.
+    fn hides_day(&self) -> bool {
+        self.letters.contains('y') && !self.letters.contains('d')
+    }
+}
+
+/// Whether a value meets what stands in brackets. A colour or a locale is no condition.
+fn meets(value: f64, condition: &str) -> bool {
+    let bound = condition.trim_start_matches(['<', '=', '>']).parse();
+    bound
+        .ok()
+        .is_none_or(|bound| match value.total_cmp(&bound) {
+            Ordering::Less => condition.contains('<'),
+            Ordering::Equal => condition.contains('='),
+            Ordering::Greater => condition.contains('>'),
+        })
 }
 
 /// With 15 digits, so that `4.35-0.15` is 4.2. A sixteenth digit that is not 0 comes from a program that rounds nothing.
@@ -141,13 +220,26 @@ mod tests {
     }
 
     #[test]
-    fn only_leading_zeros_and_letters_make_a_code() {
-        for (shown, text) in [("0042", "0042"), ("00-42 ", "0042"), ("P-42", "P-42")] {
-            assert_eq!(code(42.0, shown).as_deref(), Some(text));
+    fn a_format_adds_only_zeros_and_letters_to_a_code_and_a_rare_unit_to_an_amount() {
+        use Kind::{Amount, Id};
+        for (kind, format, value, text) in [
+            (Id, "00000000", 123_456.0, "00123456"),
+            (Id, r"000000\-0000000", 503_031_970_011.0, "0503031970011"),
+            (Id, "[$-412][Red]#000_ ;@", 7.0, "007"),
+            (Id, r#""P-"0000"번""#, 12.0, "P-0012"),
+            (Id, r"[<=99999]00000;00000\-0000", 2134.0, "02134"),
+            (Id, r"[<=99999]00000;00000\-0000", 21_341_234.0, "021341234"),
+            (Id, "00", 0.5, "0.5"),
+            (Amount, r#"0" g""#, 2.5, "2.5 g"),
+            (Amount, r#"#,##0.0\ "mL";@"#, 2.5, "2.5 ml"),
+            (Amount, r#"0" kg""#, 2.5, "2.5"),
+            (Amount, r#"00"매""#, 2.0, "2"),
+        ] {
+            assert_eq!(shown(value, format, Some(kind)), text, "{format}");
         }
-        for shown in ["42", "4-2", "042.00", "$042", "Rs 42", "042%", "043", "###"] {
-            assert_eq!(code(42.0, shown), None, "{shown}");
+        let others = r#"General|가General|0|#,##0|00.00|00%|00E+00|@|"none"|[||$000|"Rs "0"#;
+        for format in others.split('|') {
+            assert_eq!(shown(7.0, format, Some(Id)), "7", "{format}");
         }
-        assert_eq!(code(0.5, "0.5"), None);
     }
 }

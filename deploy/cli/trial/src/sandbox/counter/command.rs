@@ -2,9 +2,14 @@
 //!
 //! Invariant: no process of the command's group outlives its [`Running`].
 
-use std::{ffi::OsString, fs::File, path::PathBuf, process::Stdio};
+use std::{
+    ffi::OsString,
+    path::{Path, PathBuf},
+    process::Stdio,
+};
 
 use quorate_common::exit::Failure;
+use quorate_driver::Log;
 use quorate_link::Env;
 use rustix::process::{Pid, Signal, kill_process_group};
 use tokio::{
@@ -20,10 +25,8 @@ use crate::{
 
 /// The maker's command, which is started whenever it is needed and does not run.
 pub(in crate::sandbox) struct TerminalCommand {
-    program: OsString,
-    arguments: Vec<OsString>,
-    context: PathBuf,
-    log: PathBuf,
+    command: Command,
+    log: Log,
     running: Option<Running>,
     env: Env,
 }
@@ -36,18 +39,19 @@ struct Running {
 }
 
 impl TerminalCommand {
-    pub(super) fn new(
-        program: OsString,
-        arguments: Vec<OsString>,
-        context: PathBuf,
-        log: PathBuf,
-        env: &Env,
-    ) -> Self {
+    /// `words` are the program and its arguments, so there is at least one.
+    pub(super) fn new(words: &[OsString], context: &Path, log: PathBuf, env: &Env) -> Self {
+        let mut command = Command::new(&words[0]);
+        command
+            .args(&words[1..])
+            .env("QUORATE_CONTEXT", context)
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            // The command may be a script that starts the terminal.
+            .process_group(0);
         Self {
-            program,
-            arguments,
-            context,
-            log,
+            command,
+            log: Log(log),
             running: None,
             env: env.clone(),
         }
@@ -87,22 +91,14 @@ impl TerminalCommand {
     }
 
     fn take_running(&mut self) -> Result<Running, Failure> {
-        self.running.take().map_or_else(|| self.start(), Ok)
-    }
-
-    fn start(&self) -> Result<Running, Failure> {
-        let log = File::options().create(true).append(true).open(&self.log);
-        let started = Command::new(&self.program)
-            .args(&self.arguments)
-            .env("QUORATE_CONTEXT", &self.context)
-            .stdin(Stdio::piped())
-            .stdout(Stdio::piped())
-            .stderr(log.map_err(|error| cannot_write(&self.log, &error))?)
-            // The command may be a script that starts the terminal.
-            .process_group(0)
-            .spawn();
-        let mut child = started.map_err(|error| {
-            Failure::usage(format!("cannot start {}: {error}", self.program.display()))
+        if let Some(running) = self.running.take() {
+            return Ok(running);
+        }
+        let log = self.log.append();
+        let log = log.map_err(|error| cannot_write(&self.log.0, &error))?;
+        let mut child = self.command.stderr(log).spawn().map_err(|error| {
+            let program = self.command.as_std().get_program();
+            Failure::usage(format!("cannot start {}: {error}", program.display()))
                 .next("after `--`, give the program and each of its arguments as a word of its own")
         })?;
         Ok(Running {
@@ -118,7 +114,7 @@ impl TerminalCommand {
     }
 
     fn stop(&self, what: &str) -> Stop {
-        Stop::Terminal(format!("the command {what}; see {}", self.log.display()))
+        Stop::Terminal(format!("the command {what}; see {}", self.log.0.display()))
     }
 }
 

@@ -1,17 +1,13 @@
 //! One call of the terminal: it is noted in the transcript, and refused or passed on as the faults say.
 
-use std::{
-    convert::Infallible,
-    future,
-    task::{Context, Poll},
-};
+use std::future;
 
 use futures_util::{
-    FutureExt as _, StreamExt as _, TryStreamExt as _,
+    FutureExt as _, StreamExt as _, TryFutureExt as _, TryStreamExt as _,
     future::BoxFuture,
     stream::{self, BoxStream},
 };
-use http::uri::PathAndQuery;
+use http::{header, uri::PathAndQuery};
 use prost::{Message, bytes::Bytes};
 use quorate_client::new_request_id;
 use quorate_link::PeerInfo;
@@ -22,12 +18,8 @@ use quorate_proto::{
     v1::{self, Decision, SlipOutcome},
 };
 use sha2::{Digest as _, Sha256};
-use tonic::{
-    Request, Response, Status, Streaming,
-    body::Body,
-    codegen::Service,
-    server::{Grpc, StreamingService},
-};
+use tonic::{Request, Response, Status, Streaming, body::Body, server::Grpc};
+use tower::service_fn;
 
 use super::{
     Front,
@@ -56,13 +48,6 @@ pub(super) struct Relay {
     pub(super) gateway: usize,
 }
 
-/// The relay for one method.
-#[derive(Clone)]
-struct Route {
-    relay: Relay,
-    path: PathAndQuery,
-}
-
 /// A call that is under way.
 #[derive(Clone)]
 struct Exchange {
@@ -74,47 +59,46 @@ struct Exchange {
     index: usize,
 }
 
-impl Service<http::Request<Body>> for Relay {
-    type Response = http::Response<Body>;
-    type Error = Infallible;
-    type Future = BoxFuture<'static, Result<Self::Response, Infallible>>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-        Poll::Ready(Ok(()))
+impl Relay {
+    /// Answers a call of gRPC or of JSON. The gateway's own code translates JSON, so its errors are those of production, and both
+    /// kinds of call get the same faults and the same judgement.
+    pub(super) fn serve(
+        &self,
+        mut request: http::Request<Body>,
+    ) -> BoxFuture<'static, http::Response<Body>> {
+        // The headers are passed on by HTTP/2, where these belong to another connection.
+        for name in [header::HOST, header::EXPECT] {
+            request.headers_mut().remove(name);
+        }
+        let relay = self.clone();
+        let grpc = service_fn(move |request| relay.clone().serve_grpc(request).map(Ok));
+        quorate_gateway::connect_answer(grpc, request).boxed()
     }
 
-    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
+    fn serve_grpc(self, request: http::Request<Body>) -> BoxFuture<'static, http::Response<Body>> {
         let path = request.uri().path_and_query().cloned();
-        let route = Route {
-            relay: self.clone(),
-            path: path.unwrap_or_else(|| PathAndQuery::from_static("/")),
-        };
-        async move { Ok(Grpc::new(Raw).streaming(route, request).await) }.boxed()
+        let path = path.unwrap_or_else(|| PathAndQuery::from_static("/"));
+        let method = service_fn(move |request| {
+            let answers = self.clone().answer(path.clone(), request);
+            answers.map_ok(Response::new).boxed()
+        });
+        async move { Grpc::new(Raw).streaming(method, request).await }.boxed()
     }
-}
 
-impl StreamingService<Bytes> for Route {
-    type Response = Bytes;
-    type ResponseStream = Messages;
-    type Future = BoxFuture<'static, Result<Response<Messages>, Status>>;
-
-    fn call(&mut self, request: Request<Streaming<Bytes>>) -> Self::Future {
-        let answers = self.clone().answer(request);
-        answers.map(|answers| answers.map(Response::new)).boxed()
-    }
-}
-
-impl Route {
-    async fn answer(self, request: Request<Streaming<Bytes>>) -> Result<Messages, Status> {
+    async fn answer(
+        self,
+        path: PathAndQuery,
+        request: Request<Streaming<Bytes>>,
+    ) -> Result<Messages, Status> {
         let (metadata, extensions, mut messages) = request.into_parts();
-        let method = Method::of(self.path.path());
+        let method = Method::of(path.path());
         let message = match method {
             Method::UploadSlips | Method::Other => Bytes::new(),
             _ => raw::first(&mut messages).await?,
         };
         let has_deadline = metadata.contains_key("grpc-timeout");
-        let (index, call) = self.relay.note(method, has_deadline, &message);
-        let front = self.relay.front;
+        let (index, call) = self.note(method, has_deadline, &message);
+        let front = self.front;
         let token = metadata.get("authorization").map(|it| it.as_bytes());
         let refusal = front.faults().refusal(&call, token);
         let exchange = Exchange {
@@ -149,16 +133,14 @@ impl Route {
                     .await?;
                 Ok(stream::iter([Ok(encode(&v1::RecordSlipsResponse { answers }))]).boxed())
             }
-            Method::Other => exchange.stream(self.path, messages).await,
+            Method::Other => exchange.stream(path, messages).await,
             _ => {
-                let answer = exchange.unary(self.path, message).await?;
+                let answer = exchange.unary(path, message).await?;
                 Ok(stream::iter([Ok(answer)]).boxed())
             }
         }
     }
-}
 
-impl Relay {
     /// Adds a call to the transcript, and returns it with its index.
     fn note(&self, method: Method, has_deadline: bool, message: &Bytes) -> (usize, Call) {
         // The gateway answers a message that cannot be decoded.

@@ -20,6 +20,7 @@ use quorate_proto::{
     national_id::IdFault,
     sale::Claims,
 };
+use subtle::ConstantTimeEq as _;
 use zeroize::Zeroizing;
 
 use super::{NationalId, NationalIdError};
@@ -102,10 +103,7 @@ impl Vouchers {
         }
         let (serial, given) = number.split_at(SERIAL);
         // Compares all characters, so that the time does not tell how many are right.
-        let has_issued = |key| {
-            let pairs = Self::check(key, serial).into_iter().zip(given);
-            pairs.fold(0, |differences, (one, other)| differences | (one ^ other)) == 0
-        };
+        let has_issued = |key| Self::check(key, serial).ct_eq(given).into();
         if !self.keys.iter().any(has_issued) {
             return Err(NationalIdError::VoucherUnknown);
         }

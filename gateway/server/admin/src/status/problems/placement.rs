@@ -57,7 +57,7 @@ fn progress(view: &ClusterView) -> Option<String> {
         it.result.is_none()
             && matches!(
                 it.kind,
-                OperationKind::Balance
+                OperationKind::Rebalance
                     | OperationKind::DrainNode { .. }
                     | OperationKind::ReturnNode { .. }
             )

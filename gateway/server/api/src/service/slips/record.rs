@@ -11,10 +11,9 @@ use quorate_gateway_access::{
     quota::{DeviceDay, LookupKind, TooMany},
 };
 use quorate_gateway_router::dispatch::{Answered, CallError};
-use quorate_gateway_view::versions::Feature;
 use quorate_link::ClearId;
 use quorate_proto::{
-    command::{GatewayCommand, RecordSlip},
+    command::{CommandBody, RecordSlip},
     ids::DeviceId,
     limits::LATE_SLIPS_ACCEPTED_MS,
     outcome::{CommandErrorKind, SlipOutcome, SlipResult},
@@ -173,7 +172,7 @@ impl Recorder {
             sequence: slip.sequence,
             answered_at_ms: parsed.answered_at_ms,
         };
-        let command = |citizen| GatewayCommand::RecordSlip(of(citizen));
+        let command = |citizen| CommandBody::RecordSlip(of(citizen));
         let day = DeviceDay::new(parsed.site, parsed.device, parsed.sold_at_ms);
         if !is_confirmed {
             let taken = shared.paper_sales.take(day);
@@ -190,7 +189,7 @@ impl Recorder {
         if recorded.answer.result == SlipResult::Rejected(SlipRejection::TooOld)
             && accepted_until_ms.is_some_and(|until_ms| self.covers_late_slips(until_ms))
         {
-            let late = |citizen| GatewayCommand::RecordLateSlip(of(citizen));
+            let late = |citizen| CommandBody::RecordLateSlip(of(citizen));
             let again = shared.shards.write_about(&person.record, late, deadline);
             recorded = again.await.map_err(|error| self.call_failed(error))?;
         }
@@ -204,9 +203,7 @@ impl Recorder {
 
     /// Whether an operator who has accepted the slips from before this time has also accepted those that are too old.
     fn covers_late_slips(&self, until_ms: i64) -> bool {
-        let map = self.shared.shards.directory.view();
-        map.is_some_and(|map| Feature::LateSlipsAccepted.is_on(&map))
-            && until_ms > self.shared.env().unix_ms() - LATE_SLIPS_ACCEPTED_MS
+        until_ms > self.shared.env().unix_ms() - LATE_SLIPS_ACCEPTED_MS
     }
 
     fn beyond_limit(&self, device: DeviceId, too_many: TooMany) -> NotRecorded {

@@ -11,7 +11,7 @@ use std::{
 use futures_util::future::join_all;
 use quorate_proto::{
     admin::{self, MendRepairRequest, MendRepairResponse},
-    command::GatewayCommand,
+    command::CommandBody,
     encoding,
     ids::{NodeId, ProgramId, RequestId},
     internal::{KeptSalesRequest, KeptSalesResponse},
@@ -167,7 +167,7 @@ impl Run<'_> {
         all
     }
 
-    async fn steps(&self, kept: &KeptSale, steps: &[GatewayCommand]) -> Result<Done, String> {
+    async fn steps(&self, kept: &KeptSale, steps: &[CommandBody]) -> Result<Done, String> {
         let mut done = Done::default();
         let now = self.shards.env.monotonic();
         let deadline = self.deadline.min(now + limits::KEPT_SALES_TIMEOUT);
@@ -233,13 +233,13 @@ impl Run<'_> {
 
 impl Done {
     /// What these steps would do.
-    fn of(steps: &[GatewayCommand]) -> Self {
+    fn of(steps: &[CommandBody]) -> Self {
         let mut done = Self::default();
         for step in steps {
             match step {
-                GatewayCommand::SettleSale(_) => done.settled = true,
-                GatewayCommand::VoidSale(_) => done.voided = true,
-                GatewayCommand::ReviewLargeSale(review) if !review.confirmed => done.voided = true,
+                CommandBody::SettleSale(_) => done.settled = true,
+                CommandBody::VoidSale(_) => done.voided = true,
+                CommandBody::ReviewLargeSale(review) if !review.confirmed => done.voided = true,
                 _ => done.recorded = true,
             }
         }
@@ -275,12 +275,12 @@ fn name(kept: &KeptSale) -> Name {
     (kept.citizen.get(), kept.program, kept.sale.request_id)
 }
 
-fn is_about(step: &GatewayCommand, kept: &KeptSale) -> bool {
+fn is_about(step: &CommandBody, kept: &KeptSale) -> bool {
     let named = match step {
-        GatewayCommand::RecordLateSlip(it) => (it.sale.citizen, it.request_id),
-        GatewayCommand::SettleSale(it) => (it.citizen, it.sale_request_id),
-        GatewayCommand::VoidSale(it) => (it.citizen, it.sale_request_id),
-        GatewayCommand::ReviewLargeSale(it) => (it.citizen, it.request_id),
+        CommandBody::RecordLateSlip(it) => (it.sale.citizen, it.request_id),
+        CommandBody::SettleSale(it) => (it.citizen, it.sale_request_id),
+        CommandBody::VoidSale(it) => (it.citizen, it.sale_request_id),
+        CommandBody::ReviewLargeSale(it) => (it.citizen, it.request_id),
         _ => return false,
     };
     named == (kept.citizen, kept.sale.request_id)

@@ -15,7 +15,7 @@ use crate::{
     error::CoreError,
     keys,
     ledger::{
-        facts::ShardFacts,
+        facts::ShardMeta,
         legacy::versions,
         rows::{self, KnownProgram},
         step::Step,
@@ -51,7 +51,7 @@ impl BookNotes {
     pub(crate) fn load(
         state: &dyn StateReader,
         shard: ShardId,
-        facts: &ShardFacts,
+        facts: &ShardMeta,
     ) -> Result<Option<Self>, CoreError> {
         let load = || Ok(rows::load(state, &keys::book_notes(shard))?.unwrap_or_default());
         versions::keeps_book_notes(facts.version)

@@ -16,7 +16,7 @@ use crate::{
     keys,
     ledger::{
         errors::{Undecided, check_site},
-        facts::ShardFacts,
+        facts::ShardMeta,
         reports, rows,
     },
     limits,
@@ -27,7 +27,7 @@ use crate::{
 /// has ended gets no further lines.
 pub(crate) fn read(
     state: &dyn StateReader,
-    (shard, facts): (ShardId, &ShardFacts),
+    (shard, facts): (ShardId, &ShardMeta),
     StatementQuery { scope, page }: &StatementQuery,
     now_ms: i64,
 ) -> Result<Page<StockStatement>, Undecided> {

@@ -6,7 +6,7 @@
 use minicbor::{Decode, Encode};
 use quorate_proto::{
     books::{Attribution, Movements, Parts},
-    encoding::{DecodeError, added_list},
+    encoding::{DecodeError, added},
     ids::{ProductId, ProgramId, SiteKey},
     stock::StockRecord,
     time::LocalDay,
@@ -34,7 +34,7 @@ pub struct Totals {
     #[n(4)]
     parts: Parts,
     /// The sales of each program. The program of any others is not known.
-    #[cbor(n(5), with = "added_list", has_nil)]
+    #[cbor(n(5), with = "added", has_nil)]
     shares: Vec<(ProgramId, Movements)>,
 }
 

@@ -55,7 +55,7 @@ pub(crate) fn slips() -> Vec<Vec<u8>> {
         sale: SaleRequest::new(citizen, program, 2),
     };
     let secret = SealingSecret::from_bytes(&link::SECRET);
-    let slip = SignedSlip::write(&sale, &by, secret.public(), &fixed_env());
+    let slip = SignedSlip::write_lines(&sale, &[], None, &by, secret.public(), &fixed_env());
     vec![slip.expect("an ID of this length").to_bytes()]
 }
 

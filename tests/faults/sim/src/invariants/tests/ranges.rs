@@ -14,21 +14,7 @@ type Part = (u32, u64, u64, u64);
 const WHOLE: [Part; 2] = [(1, 1, 0, MIDDLE - 1), (2, 1, MIDDLE, u64::MAX)];
 
 fn view(version: u64, parts: &[Part]) -> ClusterView {
-    let shard = |(id, epoch, range): (u32, u64, Option<RingRange>)| ShardInfo {
-        shard: ShardId::new(id),
-        range,
-        epoch: Epoch::new(epoch),
-        replicas: Vec::new(),
-        next_replica_id: ReplicaId::new(1),
-        forming: None,
-        refilling: Vec::new(),
-        joining: None,
-        splitting: None,
-        chosen_leader: None,
-        pinned_leader: None,
-        leaving: None,
-        repair: None,
-    };
+    let shard = |(id, epoch, range)| ShardInfo::new(ShardId(id), range, Epoch(epoch), Vec::new());
     let data = parts.iter().map(|&(id, epoch, first, last)| {
         let range = RingRange::new(RingPosition::new(first), RingPosition::new(last));
         (id, epoch, range)

@@ -7,16 +7,17 @@ use std::ops::Range;
 use std::time::Duration;
 
 use futures_util::future::join;
-use quorate_check::history::{Call, Reply};
+use quorate_check::history::{Call, Decimal, Decision, Outcome, Reply};
 use quorate_proto::admin::{MendRepairRequest, MendRepairResponse};
 use quorate_proto::ids::RequestId;
+use quorate_workload::Request;
 
 use super::super::{Driver, HEAL_TIME_MAX};
 use super::NOTICE_TIME;
 use crate::coverage::Event;
 use crate::net::ProcessId;
 use crate::plan::{FIRST_GATEWAY, LIMIT, SECOND_LIMIT};
-use crate::point_of_sale::{PointOfSale, citizen_key, request_id, site_code};
+use crate::point_of_sale::{self, Scheme, citizen_key, masks, request_id, site_code};
 use crate::prng::Prng;
 
 /// No other phase uses these. Every shard has several of the citizens.
@@ -30,7 +31,7 @@ const REPAIRING: u64 = 0;
 const CUT_OFF: u64 = 1;
 
 /// The quantity of each acknowledged sale and whether it was undone, by citizen.
-pub(in crate::run) type Books = BTreeMap<u64, BTreeMap<RequestId, (u32, bool)>>;
+pub(in crate::run) type Books = BTreeMap<u64, BTreeMap<RequestId, (Decimal, bool)>>;
 
 impl Driver {
     /// In the runs with a repair that have a gateway for each side.
@@ -120,10 +121,16 @@ impl Driver {
         };
         let slip = Call::Slip {
             request: request_id(now_ms, 5),
-            quantity: 3,
+            order: masks(3),
             sold_ms: now_ms - 10_000,
         };
-        for call in [self.sale(1, LARGE), self.sale(2, LARGE), undone, void, slip] {
+        for call in [
+            self.sale(1, LARGE),
+            self.sale(2, LARGE),
+            undone,
+            void,
+            slip.clone(),
+        ] {
             self.book(CUT_OFF, citizen, call, books).await?;
         }
         Ok(slip)
@@ -131,7 +138,10 @@ impl Driver {
 
     fn sale(&self, number: u64, quantity: u32) -> Call {
         let request = request_id(self.cluster.unix_ms(), number);
-        Call::Sell { request, quantity }
+        Call::Sell {
+            request,
+            order: masks(quantity),
+        }
     }
 
     /// Makes a call, and enters what was acknowledged.
@@ -143,39 +153,49 @@ impl Driver {
         books: &mut Books,
     ) -> Result<(), String> {
         let own = books.entry(citizen).or_default();
-        match (call, self.answer(gateway, citizen, call).await?) {
-            (Call::Sell { .. }, Reply::Verdict(verdict)) if !verdict.granted() => {}
-            (Call::Sell { request, quantity }, Reply::Verdict(_))
+        match (
+            &call,
+            self.answer(gateway, citizen, call.clone()).await?.outcome,
+        ) {
+            (Call::Sell { .. }, Outcome::OverLimit) => {}
+            (Call::Sell { request, order }, Outcome::Granted)
             | (
-                Call::Slip {
-                    request, quantity, ..
-                },
-                Reply::HandedIn(_),
+                Call::Slip { request, order, .. },
+                Outcome::Accepted | Outcome::OverQuotaRecorded | Outcome::Duplicate,
             ) => {
-                own.insert(request, (quantity, false));
+                own.insert(*request, (order.lines[0].1, false));
             }
-            (Call::Void { sale, .. }, Reply::Voided(_)) => {
-                own.entry(sale)
+            (Call::Void { sale, .. }, Outcome::Voided) => {
+                own.entry(*sale)
                     .and_modify(|(_, is_undone)| *is_undone = true);
             }
-            (_, reply) => return Err(format!("{call:?} is answered with {reply:?}")),
+            (_, outcome) => return Err(format!("{call:?} is answered with {outcome:?}")),
         }
         Ok(())
     }
 
-    async fn answer(&self, gateway: u64, citizen: u64, call: Call) -> Result<Reply, String> {
+    async fn answer(&self, gateway: u64, citizen: u64, call: Call) -> Result<Decision, String> {
+        let request = Request {
+            site: Some(site_of(citizen)),
+            holder: citizen,
+            call,
+        };
         let deadline = self.env.monotonic() + HEAL_TIME_MAX;
         loop {
             let (gateway, env) = self.cluster.gateway(gateway).ok_or("no gateway runs")?;
-            let (site, until) = (site_of(citizen), env.monotonic() + NOTICE_TIME);
-            match (PointOfSale { site })
-                .call(&gateway, citizen, call, until)
-                .await
+            match point_of_sale::send(
+                &gateway,
+                Scheme::Mask,
+                &request,
+                env.monotonic() + NOTICE_TIME,
+            )
+            .await
             {
                 Reply::NotDone { cause } | Reply::Unknown { cause } => {
-                    self.wait(deadline, &format!("{call:?}: {cause}")).await?;
+                    self.wait(deadline, &format!("{request:?}: {cause}"))
+                        .await?;
                 }
-                reply => return Ok(reply),
+                Reply::Answer(answer) => return Ok(answer.decision),
             }
         }
     }
@@ -212,28 +232,29 @@ impl Driver {
         }
         let mut moved = BTreeMap::<u64, (u64, u64)>::new();
         for (citizen, sales) in books {
-            let Reply::Listed(list) = self.answer(REPAIRING, *citizen, Call::List).await? else {
-                return Err("a list is answered with something else".to_owned());
-            };
+            let list = self.answer(REPAIRING, *citizen, Call::List).await?;
             let listed = list
                 .purchases
                 .iter()
-                .map(|it| (it.request, (it.quantity, it.voided)));
+                .map(|it| (it.request, (it.lines[0].1, it.voided)));
             if list.purchases.len() != sales.len() || BTreeMap::from_iter(listed) != *sales {
                 return Err(format!("citizen {citizen} has {list:?}, and not {sales:?}"));
             }
             let (sold, voided) = moved.entry(site_of(*citizen)).or_default();
             for (quantity, is_undone) in sales.values() {
-                *sold += u64::from(*quantity);
-                *voided += u64::from(*quantity) * u64::from(*is_undone);
+                *sold += quantity.0;
+                *voided += quantity.0 * u64::from(*is_undone);
             }
         }
         self.cluster.drained(HEAL_TIME_MAX).await?;
         for (site, expected) in moved {
-            let found = self.shelf(site).await.map(|it| (it.sold, it.voided));
+            let found = self
+                .stock(Scheme::Mask, site)
+                .await
+                .map(|stock| (stock[0].sold.0, stock[0].voided.0));
             if found != Some(expected) {
                 return Err(format!(
-                    "site {site} has sold and taken back {found:?}, and not {expected:?}"
+                    "site {site} has sold and taken back {found:?} millionths, and not {expected:?}"
                 ));
             }
         }

@@ -1,32 +1,8 @@
 //! Nodes whose clocks jump.
 
-use quorate_check::history::Verdict;
-use quorate_proto::sale::DenialReason;
-
-use super::super::*;
-use super::driver::with_driver;
-use crate::cluster::StopKind;
-use crate::plan::LIMIT;
-use crate::point_of_sale::request_id;
+use super::*;
 
 const DAY_MS: i64 = 24 * 60 * 60 * 1000;
-
-/// Makes a sale, and repeats it until it is decided.
-pub(super) async fn sell(driver: &Driver, citizen: u64, quantity: u32) -> Verdict {
-    let request = request_id(driver.env.unix_ms(), driver.env.random_u64());
-    for attempt in 0..100 {
-        let (gateway, env) = driver.cluster.gateway(attempt).unwrap();
-        let deadline = env.monotonic() + Duration::from_secs(2);
-        let call = Call::Sell { request, quantity };
-        let point_of_sale = PointOfSale { site: 0 };
-        let reply = point_of_sale.call(&gateway, citizen, call, deadline).await;
-        if let Reply::Verdict(verdict) = reply {
-            return verdict;
-        }
-        driver.env.sleep(PAUSE).await;
-    }
-    panic!("the sale to citizen {citizen} is not decided");
-}
 
 fn leader(driver: &Driver, shard: u32) -> ProcessId {
     let replicas = driver.cluster.replicas();
@@ -37,27 +13,17 @@ fn leader(driver: &Driver, shard: u32) -> ProcessId {
     newest.map(|(process, _)| *process).unwrap()
 }
 
-/// Sets all clocks of the nodes right.
-pub(super) fn set_clocks_right(driver: &Driver) {
-    for node in driver.plan.node_ids() {
-        let skew_ms = driver.plan.clocks[&node].skew_ms;
-        driver.cluster.jump_clock(node, -skew_ms);
-    }
-}
-
 #[test]
 fn a_leader_whose_clock_jumps_a_week_ahead_sells_no_second_ration() {
-    with_driver(|driver| async move {
-        set_clocks_right(&driver);
-        driver.form().await.unwrap();
+    with_right_clocks(|driver| async move {
         let first = sell(&driver, 1, LIMIT).await;
         assert!(first.granted());
 
-        let wrong = leader(&driver, first.position.shard);
+        let wrong = leader(&driver, first.position.unwrap().shard);
         driver.cluster.jump_clock(wrong, 8 * DAY_MS);
         let second = sell(&driver, 1, 1).await;
-        assert_eq!(second.denied, Some(DenialReason::OverLimit));
-        let late_ms = driver.env.unix_ms().abs_diff(second.decided_ms);
+        assert_eq!(second.decision.outcome, Decided::OverLimit);
+        let late_ms = driver.env.unix_ms().abs_diff(second.decided_ms.unwrap());
         assert!(
             late_ms < 20_000,
             "decided at a time that is off by {late_ms} ms"
@@ -72,7 +38,7 @@ fn a_leader_whose_clock_jumps_a_week_ahead_sells_no_second_ration() {
         driver.cluster.jump_clock(wrong, -8 * DAY_MS);
         driver.cluster.healthy(HEAL_TIME_MAX).await.unwrap();
         let third = sell(&driver, 1, 1).await;
-        assert_eq!(third.denied, Some(DenialReason::OverLimit));
+        assert_eq!(third.decision.outcome, Decided::OverLimit);
         assert_eq!(driver.invariants.violations(), []);
     });
 }
@@ -80,17 +46,15 @@ fn a_leader_whose_clock_jumps_a_week_ahead_sells_no_second_ration() {
 /// Of two nodes, the one whose clock has not jumped goes on.
 #[test]
 fn a_clock_that_jumps_while_a_node_is_down_stops_no_sales() {
-    with_driver(|driver| async move {
-        set_clocks_right(&driver);
-        driver.form().await.unwrap();
+    with_right_clocks(|driver| async move {
         let first = sell(&driver, 1, LIMIT).await;
-        let wrong = leader(&driver, first.position.shard);
+        let wrong = leader(&driver, first.position.unwrap().shard);
         let mut others = driver.plan.node_ids().filter(|node| *node != wrong);
         let down = others.next().unwrap();
         driver.cluster.stop(down, StopKind::Kill).await;
         driver.cluster.jump_clock(wrong, -400 * DAY_MS);
         let second = sell(&driver, 1, 1).await;
-        assert_eq!(second.denied, Some(DenialReason::OverLimit));
+        assert_eq!(second.decision.outcome, Decided::OverLimit);
         assert_eq!(driver.invariants.violations(), []);
     });
 }
@@ -98,9 +62,7 @@ fn a_clock_that_jumps_while_a_node_is_down_stops_no_sales() {
 /// A node that is about to stop hands over its shards while it still runs.
 #[test]
 fn a_node_hands_over_its_shards_before_it_stops() {
-    with_driver(|driver| async move {
-        set_clocks_right(&driver);
-        driver.form().await.unwrap();
+    with_right_clocks(|driver| async move {
         let leaving = leader(&driver, 1);
         let node = driver
             .cluster
@@ -129,9 +91,7 @@ fn a_node_hands_over_its_shards_before_it_stops() {
 /// The leader may not send to that node again yet, and gateways may not reach it.
 #[test]
 fn a_node_that_stops_waits_for_one_that_has_just_returned() {
-    with_driver(|driver| async move {
-        set_clocks_right(&driver);
-        driver.form().await.unwrap();
+    with_right_clocks(|driver| async move {
         let leaving = leader(&driver, 1);
         let mut replicas = driver.cluster.replicas().into_iter();
         let (returning, _) = replicas

@@ -1,11 +1,9 @@
 //! The durable content of disks, as the invariants see it.
 
-use std::sync::Mutex;
-
 use quorate_core::{Writes, codec};
 use quorate_node::seams::RowOp;
 
-use super::super::*;
+use super::*;
 
 const SHARD: ShardId = ShardId::new(1);
 const NODE: ProcessId = 1;
@@ -19,22 +17,6 @@ fn point(index: u64) -> storage::AppliedPoint {
     storage::AppliedPoint {
         log_id,
         ..storage::AppliedPoint::default()
-    }
-}
-
-/// Runs a future to completion.
-fn run_to_end(
-    executor: &mut Executor,
-    work: impl Future<Output = Result<(), quorate_node::seams::StorageError>> + Send + 'static,
-) {
-    let done: Arc<Mutex<bool>> = Arc::default();
-    let flag = Arc::clone(&done);
-    executor.tasks().env(NODE).spawn("work", async move {
-        work.await.unwrap();
-        *flag.lock().unwrap() = true;
-    });
-    while !*done.lock().unwrap() {
-        assert!(executor.step().unwrap(), "the work ends");
     }
 }
 
@@ -53,7 +35,9 @@ fn the_durable_applied_index_is_that_of_the_flushed_state_or_a_pending_snapshot(
     apply(7);
     assert_eq!(applied(), None, "not flushed");
     let flushing = Arc::clone(&engine);
-    run_to_end(&mut executor, async move { flushing.flush_state().await });
+    executor
+        .block_on(NODE, async move { flushing.flush_state().await })
+        .unwrap();
     apply(8);
     assert_eq!(applied(), Some(7), "not flushed");
 
@@ -67,17 +51,21 @@ fn the_durable_applied_index_is_that_of_the_flushed_state_or_a_pending_snapshot(
         async move { engine.write_log(vec![row], sync).await }
     };
     let put = RowOp::Put(marker.clone(), codec::seal(&pending));
-    run_to_end(&mut executor, mark(put.clone(), false));
+    executor.block_on(NODE, mark(put.clone(), false)).unwrap();
     assert_eq!(applied(), Some(7), "the marker is not synced");
-    run_to_end(&mut executor, mark(put, true));
+    executor.block_on(NODE, mark(put, true)).unwrap();
     assert_eq!(applied(), Some(20), "a restart installs the snapshot");
     let clearing = Arc::clone(&engine);
-    run_to_end(&mut executor, async move {
-        let (first, end) = (Vec::new(), vec![u8::MAX; 32]);
-        clearing.replace_state(&[(first, end)], &[]).await
-    });
+    executor
+        .block_on(NODE, async move {
+            let (first, end) = (Vec::new(), vec![u8::MAX; 32]);
+            clearing.replace_state(&[(first, end)], &[]).await
+        })
+        .unwrap();
     assert_eq!(applied(), Some(20), "the state is cleared");
-    run_to_end(&mut executor, mark(RowOp::Delete(marker), true));
+    executor
+        .block_on(NODE, mark(RowOp::Delete(marker), true))
+        .unwrap();
     assert_eq!(applied(), None, "there is no marker and no state");
     assert_eq!(views.applied(NODE + 1, SHARD), None, "no such disk");
 }

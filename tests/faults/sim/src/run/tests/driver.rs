@@ -1,41 +1,6 @@
 //! The driver and faults on a simulated cluster.
 
-use std::sync::Mutex;
-
-use super::super::*;
-use crate::cluster::StopKind;
-use crate::faults::FaultKind;
-use crate::plan::PlannedFault;
-
-/// Runs `test` with a driver whose cluster has not started. Returns the log.
-pub(super) fn with_driver<F>(test: impl FnOnce(Driver) -> F) -> Vec<String>
-where
-    F: Future<Output = ()> + Send + 'static,
-{
-    with_plan(Plan::new(7), test)
-}
-
-/// As [`with_driver`], for this plan.
-pub(super) fn with_plan<F>(plan: Plan, test: impl FnOnce(Driver) -> F) -> Vec<String>
-where
-    F: Future<Output = ()> + Send + 'static,
-{
-    let lines: Arc<Mutex<Vec<String>>> = Arc::default();
-    let written = lines.clone();
-    let sink: LogSink = Arc::new(move |line| written.lock().unwrap().push(line.to_owned()));
-    let (mut executor, driver) = prepare(plan, None, Some(sink));
-    let (env, done) = (driver.env.clone(), Arc::new(Mutex::new(false)));
-    let test = test(driver);
-    let end = done.clone();
-    env.spawn("driver", async move {
-        test.await;
-        *end.lock().unwrap() = true;
-    });
-    while !*done.lock().unwrap() {
-        assert!(executor.step().unwrap(), "the test ends");
-    }
-    std::mem::take(&mut *lines.lock().unwrap())
-}
+use super::*;
 
 #[test]
 fn a_cluster_without_a_majority_fails_to_sell() {

@@ -1,8 +1,6 @@
 //! When a leader keeps its shards, and when it makes way for another.
 
-use super::super::*;
-use super::clocks::sell;
-use super::outages::{plan, with_cluster};
+use super::*;
 
 /// Longer than a leader's lease, and shorter than the silence after which its followers begin an election.
 const STALL: Duration = Duration::from_millis(700);

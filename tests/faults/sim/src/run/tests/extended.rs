@@ -1,11 +1,11 @@
-//! The extended program under a new pepper, and in a cluster that is upgraded to the version that it needs.
+//! The extended program under a new pepper, and in a cluster that is upgraded.
 
-use quorate_check::extended::history::Outcome as Decided;
+use std::collections::BTreeSet;
+
+use quorate_core::version::SUPPORTED;
 use quorate_proto::version::SupportedVersions;
 
-use super::super::*;
-use super::driver::with_plan;
-use crate::cluster::StopKind;
+use super::*;
 use crate::plan::Extended;
 
 /// Time for a restarted node to register, and for the version to rise.
@@ -19,7 +19,7 @@ fn calm(pepper_at: Option<Duration>) -> Plan {
         outage: Vec::new(),
         repair: None,
         lasts: Duration::from_secs(5),
-        ..super::outages::plan(3, 3)
+        ..plan(3, 3)
     }
 }
 
@@ -56,44 +56,8 @@ async fn finish_upgrade(driver: &Driver) {
 }
 
 #[test]
-fn an_extended_program_starts_when_the_upgrade_from_the_fourth_version_is_finished() {
-    let first_build = SupportedVersions {
-        first: ClusterVersion::FIRST,
-        last: ClusterVersion::FOURTH,
-    };
-    with_plan(
-        Plan {
-            first_build,
-            ..calm(None)
-        },
-        |driver| async move {
-            let (cluster, extended) = (&driver.cluster, driver.load.extended().unwrap());
-            let version = || cluster.view().unwrap().cluster_version;
-            driver.form().await.unwrap();
-            driver.load.start();
-            for node in driver.plan.node_ids() {
-                driver.env.sleep(RESTART_TIME).await;
-                assert_eq!(version(), ClusterVersion::FOURTH, "before node {node}");
-                assert!(!extended.put_program(0).await, "before node {node}");
-                assert!(cluster.stop(node, StopKind::Graceful).await);
-                cluster.start(node).await;
-            }
-            finish_upgrade(&driver).await;
-            driver.load.stop().await;
-            assert!(version() >= ClusterVersion::FIFTH);
-            driver.finish().await;
-            assert_eq!(driver.invariants.violations(), []);
-            assert!(has_answered(&driver.load, Decided::Settled));
-        },
-    );
-}
-
-#[test]
-fn sales_of_the_fifth_version_go_on_under_the_sixth() {
-    let first_build = SupportedVersions {
-        first: ClusterVersion::FIRST,
-        last: ClusterVersion::FIFTH,
-    };
+fn sales_of_the_last_release_go_on_after_the_upgrade() {
+    let first_build = SupportedVersions::only(SUPPORTED.first);
     let plan = Plan {
         first_build,
         ..calm(None)
@@ -106,14 +70,14 @@ fn sales_of_the_fifth_version_go_on_under_the_sixth() {
         let mut calls_before = 0;
         for node in driver.plan.node_ids() {
             driver.env.sleep(RESTART_TIME).await;
-            assert_eq!(version(), ClusterVersion::FIFTH, "before node {node}");
+            assert_eq!(version(), SUPPORTED.first, "before node {node}");
             calls_before = extended.history().records.len();
             assert!(cluster.stop(node, StopKind::Graceful).await);
             cluster.start(node).await;
         }
         finish_upgrade(&driver).await;
         driver.load.stop().await;
-        assert!(version() >= ClusterVersion::SIXTH);
+        assert!(version() >= SUPPORTED.last);
         assert!((1..extended.history().records.len()).contains(&calls_before));
         driver.finish().await;
         assert_eq!(driver.invariants.violations(), []);

@@ -2,16 +2,12 @@
 
 use quorate_proto::admin::{GetStatusResponse, Health, ProblemKind};
 
-use super::super::*;
-use super::clocks::sell;
-use super::outages::{plan, with_cluster};
-use crate::cluster::StopKind;
-use crate::lasting::{Conditions, Obstacle, PoorNode};
+use super::*;
+use crate::lasting::{Obstacle, PoorNode};
 use crate::net::{Drops, Line};
 use crate::plan::FIRST_GATEWAY;
 
 const MS: Duration = Duration::from_millis(1);
-const SECOND: Duration = Duration::from_secs(1);
 
 /// Checks the three invariants with three nodes and two gateways.
 fn endure(lasting: Conditions) -> Counts {
@@ -24,6 +20,15 @@ fn endure(lasting: Conditions) -> Counts {
         driver.check_lasting_conditions().await.unwrap();
         driver.finish().await;
     })
+}
+
+/// A node behind the narrowest line that a plan can have.
+fn narrowest(node: ProcessId) -> PoorNode {
+    PoorNode {
+        node,
+        bytes_per_second: Some(32_000),
+        loss_per_mille: 0,
+    }
 }
 
 async fn status(driver: &Driver) -> GetStatusResponse {
@@ -58,14 +63,9 @@ fn slow_disks_and_long_lines_elect_a_leader() {
 
 #[test]
 fn a_follower_catches_up_over_the_narrowest_line() {
-    let poor = |node| PoorNode {
-        node,
-        bytes_per_second: Some(32_000),
-        loss_per_mille: 0,
-    };
     let caught_up = (1..=3).map(|node| {
         let counts = endure(Conditions {
-            poor_node: Some(poor(node)),
+            poor_node: Some(narrowest(node)),
             ..Conditions::default()
         });
         counts.events.get(&Event::CaughtUp).copied().unwrap_or(0)
@@ -78,11 +78,7 @@ fn a_follower_catches_up_over_the_narrowest_line() {
 fn a_majority_that_needs_the_narrowest_line_sells() {
     for (node, stopped) in [(1, 2), (1, 3), (2, 1), (2, 3), (3, 1), (3, 2)] {
         endure(Conditions {
-            poor_node: Some(PoorNode {
-                node,
-                bytes_per_second: Some(32_000),
-                loss_per_mille: 0,
-            }),
+            poor_node: Some(narrowest(node)),
             stop: Some((stopped, StopKind::PowerCut)),
             ..Conditions::default()
         });

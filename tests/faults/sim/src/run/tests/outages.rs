@@ -1,59 +1,15 @@
 //! Everyday mistakes and failures, one at a time, in clusters that nothing else disturbs.
 
-use quorate_node::ShardLimits;
+use quorate_check::history::Decimal;
 use quorate_proto::cluster::{NodeInfo, SystemCommand};
 use quorate_proto::ids::NodeId;
 use quorate_proto::operation::ReplicaMove;
 
-use super::super::*;
-use super::clocks::sell;
-use crate::cluster::StopKind;
-use crate::faults::{FaultKind, Outage};
-use crate::lasting::Conditions;
-use crate::net::NetworkConditions;
+use super::*;
 use crate::net::address::{address, clone_of};
-use crate::plan::{LIMIT, PlannedFault};
-use crate::point_of_sale::{citizen_key, request_id};
+use crate::point_of_sale::citizen_key;
 
-const SECOND: Duration = Duration::from_secs(1);
-
-/// A cluster in three zones with right clocks and a calm network, which replaces no silent node.
-pub(super) fn plan(nodes: u64, shards: u32) -> Plan {
-    let drawn = Plan::new(7);
-    Plan {
-        nodes,
-        zones: 3,
-        first_build: quorate_core::version::SUPPORTED,
-        shards,
-        gateways: 1,
-        conditions: NetworkConditions {
-            delay_min: Duration::from_micros(100),
-            delay_max: Duration::from_millis(1),
-            late_per_mille: 0,
-            ..drawn.conditions
-        },
-        clocks: BTreeMap::new(),
-        upkeep: quorate_node::seams::Upkeep {
-            // Logs are purged at once, so that a new replica needs a snapshot.
-            flush_interval: SECOND / 2,
-            flush_entries: 1,
-            log_keep_time: Duration::ZERO,
-            log_keep_entries: 0,
-            balance_patience: 2 * SECOND,
-            ..Default::default()
-        },
-        node_silence_max: None,
-        step_pause: Duration::ZERO,
-        shard_limits: ShardLimits::default(),
-        faults: Vec::new(),
-        outage: Vec::new(),
-        lasting: Conditions::default(),
-        repair: None,
-        ..drawn
-    }
-}
-
-/// The same, which replaces silent nodes.
+/// A calm cluster that replaces silent nodes.
 fn repairing(nodes: u64, shards: u32) -> Plan {
     Plan {
         node_silence_max: Some(3 * SECOND),
@@ -68,26 +24,6 @@ fn fault(kind: FaultKind, choice: u64) -> PlannedFault {
         kind,
         choice,
     }
-}
-
-/// Runs `test` on a healthy cluster, under all invariants. Returns what was counted.
-pub(super) fn with_cluster<F>(
-    plan: Plan,
-    test: impl FnOnce(Arc<Driver>) -> F + Send + 'static,
-) -> Counts
-where
-    F: Future<Output = ()> + Send + 'static,
-{
-    let (mut executor, driver) = prepare(plan, None, None);
-    let (invariants, coverage) = (driver.invariants.clone(), driver.coverage.clone());
-    complete(&mut executor, &invariants, async move {
-        driver.form().await.unwrap();
-        driver.env.sleep(2 * SECOND).await;
-        driver.recover().await.unwrap();
-        test(Arc::new(driver)).await;
-    });
-    assert_eq!(invariants.violations(), []);
-    coverage.counts()
 }
 
 /// Checks the progress during an outage, ends it, and checks the history.
@@ -110,24 +46,6 @@ async fn until(driver: &Driver, seconds: u32, missing: impl Fn() -> Option<Strin
     while let Some(what) = missing() {
         driver.wait(deadline, &what).await.unwrap();
     }
-}
-
-pub(super) fn hosts(driver: &Driver, shard: u32) -> Vec<ProcessId> {
-    let shards = driver.cluster.shards();
-    let info = shards
-        .iter()
-        .find(|info| info.shard.get() == shard)
-        .unwrap();
-    info.replicas.iter().map(|(_, node)| node.get()).collect()
-}
-
-async fn operate(driver: &Driver, kind: OperationKind) {
-    let start = SettingChange::StartOperation {
-        kind,
-        operator: "operator".to_owned(),
-        dry_run: false,
-    };
-    assert!(driver.cluster.change_setting(0, &start).await);
 }
 
 #[test]
@@ -250,18 +168,20 @@ fn a_shard_that_cannot_learn_a_new_rule_does_not_decide_by_the_old_one() {
             .unwrap();
         let call = Call::Sell {
             request: request_id(driver.env.unix_ms(), 1),
-            quantity: LIMIT,
+            order: masks(LIMIT),
         };
-        let (gateway, env) = cluster.gateway(0).unwrap();
-        let sale =
-            PointOfSale { site: 0 }.call(&gateway, citizen, call, env.monotonic() + 3 * SECOND);
-        let reply = sale.await;
+        let reply = try_to_sell(&driver, 0, citizen, call, 3 * SECOND).await;
         assert!(matches!(reply, Reply::NotDone { .. }), "{reply:?}");
 
         network.mend_all();
         assert_eq!(
-            sell(&driver, citizen, 1).await.limit,
-            crate::plan::SECOND_LIMIT
+            sell(&driver, citizen, 1)
+                .await
+                .decision
+                .window
+                .unwrap()
+                .limit,
+            Decimal::whole(crate::plan::SECOND_LIMIT)
         );
     });
 }

@@ -2,10 +2,7 @@
 
 use quorate_core::limits::PEPPER_KEPT_MS;
 
-use super::super::*;
-use super::clocks::{sell, set_clocks_right};
-use super::driver::{with_driver, with_plan};
-use crate::plan::LIMIT;
+use super::*;
 
 const REPLACE: SettingChange = SettingChange::ReplacePepper {
     name: PEPPERS[1],
@@ -52,7 +49,7 @@ async fn replace_under_load(driver: Driver) -> Vec<Reply> {
     let mut first_shards = BTreeMap::new();
     let mut placed = records
         .iter()
-        .filter_map(|it| Some((it.citizen, it.reply.position()?.shard)));
+        .filter_map(|it| Some((it.holder, it.reply.position()?.shard)));
     let has_moved =
         placed.any(|(citizen, shard)| *first_shards.entry(citizen).or_insert(shard) != shard);
     assert!(
@@ -87,16 +84,16 @@ fn the_history_is_right_if_the_pepper_is_replaced_during_faults() {
 
 #[test]
 fn every_shard_deletes_the_records_of_a_retired_pepper() {
-    with_driver(|driver| async move {
+    with_right_clocks(|driver| async move {
         let (cluster, env) = (&driver.cluster, &driver.env);
-        set_clocks_right(&driver);
-        driver.form().await.unwrap();
         for citizen in 0..8 {
             assert!(sell(&driver, citizen, LIMIT).await.granted());
         }
         change(cluster, env, &REPLACE).await;
         assert!(!sell(&driver, 0, 1).await.granted());
-        let retire = SettingChange::RetirePepper {
+        let retire = SettingChange::RetireCountedPepper {
+            name: PEPPERS[0],
+            abandon_sales: true,
             proposed_at_ms: i64::MAX,
         };
         assert!(

@@ -1,12 +1,8 @@
 //! The placement goal in whole clusters.
 
-use std::time::Duration;
-
-use quorate_proto::cluster::SettingChange;
 use quorate_proto::placement::GoalChange;
 
-use super::super::Driver;
-use super::outages::{plan, with_cluster};
+use super::*;
 
 /// Long enough for a node to count as unresponsive, and for all handovers.
 const SETTLED: Duration = Duration::from_secs(40);

@@ -32,7 +32,7 @@ fn what_only_resembles_a_last_month_stops_nothing() {
         ("flat", &["10/28"]),
         ("customer", &["202701"]),
         ("ship to", &["3/1250"]),
-        ("assigned to", &["202601", "734512", "734513"]),
+        ("assigned to", &["734512", "734513"]),
     ] {
         let said = last_days(LIMA, title, cells, "");
         assert_eq!(

@@ -1,7 +1,7 @@
 //! Random tables of each kind in random dialects, read in random places.
 //!
 //! The result must be that of the clean table, or a refusal that names an option. With the true value of each option that a refusal
-//! names, the result must be that of the clean table.
+//! names, and with the right code page in place of a wrong guess, the result must be that of the clean table.
 
 use encoding_rs::{BIG5, WINDOWS_1250};
 use icu_calendar::cal::{Buddhist, Hijri, Persian, Roc};
@@ -158,6 +158,15 @@ fn run(seed: u64) -> usize {
     );
     for refusals in 0..=table.len() + 4 {
         match read(reader, zone, &bytes, &given) {
+            // A code page is a guess, which the command prints. An author who sees the wrong one names the right one.
+            Ok((rows, dialect))
+                if rows != expected
+                    && dialect.has_code_page()
+                    && dialect.encoding != Some(TextEncoding(page))
+                    && given.encoding.is_none() =>
+            {
+                given.encoding = style.encoding.map(TextEncoding);
+            }
             Ok((rows, dialect)) => {
                 assert_eq!(rows, expected, "{context}\n{dialect}");
                 let again = read(reader, zone, &bytes, &dialect.added_to(given));

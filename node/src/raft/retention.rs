@@ -15,11 +15,16 @@ impl Group {
     /// do all while a snapshot is being sent. openraft purges only up to the point that it has noted before, so the call has to be
     /// repeated.
     ///
-    /// Nothing expires while the leader is silent. This replica may win the election, and the voter that it needs may lack its last entries.
+    /// Nothing expires while the leader is silent, or before it has committed an entry of its own. This replica may win the election
+    /// or have just won it, and the voter that it needs may lack its last entries.
     pub(crate) async fn expire_log(&self, through: u64) {
-        let is_durable = self.state().durable_point().log_id.is_some();
-        let has_leader = self.candidacy.lock().is_asleep;
-        if is_durable && has_leader && !self.active_snapshots.blocks_purge(self.env.monotonic()) {
+        let known = self.leadership().borrow().clone();
+        let leader = known.leader_replica.map(|it| (known.term, it.get()));
+        let durable = self.state().durable_point().log_id;
+        let has_committed =
+            durable.is_some_and(|it| Some((it.leader_id.term, it.leader_id.node_id)) == leader);
+        let is_sending = self.active_snapshots.blocks_purge(self.env.monotonic());
+        if self.is_asleep() && has_committed && !is_sending {
             // Both fail if the replica has stopped, which is reported elsewhere.
             let _ = self.raft().trigger().snapshot().await;
             let _ = self.raft().trigger().purge_log(through).await;

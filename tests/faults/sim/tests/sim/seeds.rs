@@ -14,6 +14,7 @@ const SEEDS: std::ops::Range<u64> = 0..50;
 /// * 196: a repair that merges two logs must apply the entries of every version that its node supports.
 /// * 213: after a replica has moved, the outbox relays of other shards must look for the leader on the new nodes.
 /// * 991: a leader must not hand over to a node that has just died.
+/// * 1554: a log must not expire before the new leader has committed an entry, or its only voter needs a snapshot.
 /// * 1597: a follower must not be read while a snapshot replaces its state.
 /// * 1863: on slow disks, a short stall of a lossy line must not cause an election.
 /// * 2093: a term can have two leaders, one after the other, so gateways must compare replica ids as well.
@@ -23,8 +24,9 @@ const SEEDS: std::ops::Range<u64> = 0..50;
 /// * 4687: a node stops just after a split. The times of the new shard's entries must be checked then, not at its next start.
 /// * 5932: a follower acknowledges an entry, which is then damaged. The check for a quorum must read the disk first.
 /// * 20008: a replaced leader whose successor has a wrong clock must hand over to a drained node if there is no other.
-const REGRESSIONS: [u64; 17] = [
-    93, 161, 188, 196, 213, 215, 991, 1597, 1863, 2093, 2565, 3057, 3711, 4420, 4687, 5932, 20_008,
+const REGRESSIONS: [u64; 18] = [
+    93, 161, 188, 196, 213, 215, 991, 1554, 1597, 1863, 2093, 2565, 3057, 3711, 4420, 4687, 5932,
+    20_008,
 ];
 
 /// The same for runs with an extended program:
@@ -33,7 +35,8 @@ const REGRESSIONS: [u64; 17] = [
 /// * 678: a log must not expire during an election, or the new leader's only voter needs a snapshot.
 /// * 955: a drain must not end while its last replica is moved by another operation, which may be cancelled.
 /// * 1171: on slow disks, a node with a wrong clock must stay out of the first election, or the shard needs a second one.
-const EXTENDED_REGRESSIONS: [u64; 4] = [278, 678, 955, 1171];
+/// * 1726: as 1554.
+const EXTENDED_REGRESSIONS: [u64; 5] = [278, 678, 955, 1171, 1726];
 
 /// Seeds whose outage is a lost majority, a foreign disk, and a missing volume in a large cluster.
 const OUTAGES: [u64; 3] = [98, 233, 79];

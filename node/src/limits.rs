@@ -314,7 +314,7 @@ pub(crate) const CHECK_COUNT_DELAY: Duration = Duration::from_secs(10);
 /// Rows of such counts, by region and type of site, at which it proposes them at once. They fit easily in one log entry.
 pub(crate) const CHECK_COUNT_ROWS: usize = 256;
 
-/// How long a report waits for these counts to be applied. Checks of the same shard wait with it.
+/// How long a report or a planned handover waits for these counts to be applied. Checks of the same shard wait with it.
 pub(crate) const CHECK_COUNT_WAIT_MAX: Duration = Duration::from_millis(500);
 
 /// How long a leader may take to confirm its leadership, on a fast network.

@@ -4,8 +4,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::BoxFuture;
@@ -25,11 +25,12 @@ use quorate_link::env::Env;
 use quorate_proto::encoding::DecodeError;
 use quorate_proto::ids::{ClusterVersion, Epoch, NodeId, ReplicaId, ShardId};
 use quorate_proto::internal::SnapshotFrame;
-use tokio::sync::{Notify, Semaphore, watch};
+use tokio::sync::{Notify, Semaphore, mpsc, watch};
 
 use super::check_quorum::CheckQuorum;
 use super::codec::AppliedPoint;
 use super::election::Candidacy;
+use super::handover::WaitingHandover;
 use super::log::{ForgedTerm, GroupLog};
 use super::network::GroupNetwork;
 use super::options;
@@ -153,6 +154,8 @@ pub(crate) struct Group {
     closing: AtomicBool,
     pub(super) check_quorum: CheckQuorum,
     pub(super) candidacy: Mutex<Candidacy>,
+    /// See [`Group::planned_handovers`].
+    pub(super) handovers: OnceLock<mpsc::Sender<WaitingHandover>>,
     pub(super) entry_ages: Mutex<EntryAges>,
     /// When this replica was opened. Monotonic time, as the next field.
     pub(super) opened_at: Duration,
@@ -252,6 +255,7 @@ impl Group {
             closing: AtomicBool::new(false),
             check_quorum,
             candidacy,
+            handovers: OnceLock::new(),
             entry_ages: Mutex::default(),
             opened_at: env.monotonic(),
             led_at_ms: AtomicU64::new(0),

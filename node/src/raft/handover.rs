@@ -4,10 +4,14 @@ use std::collections::BTreeSet;
 
 use openraft::raft::{TransferLeaderError, TransferLeaderRequest};
 use quorate_proto::ids::NodeId;
+use tokio::sync::{mpsc, oneshot};
 
 use super::group::Group;
 use super::types::{LogId, Vote};
 use crate::limits;
+
+/// A handover, which goes on when this is dropped.
+pub(crate) type WaitingHandover = oneshot::Sender<()>;
 
 impl Group {
     /// Whether the group seems to have had no leader for longer than an election takes.
@@ -24,14 +28,32 @@ impl Group {
         self.candidacy.lock().may_lead = allowed;
     }
 
-    /// Asks one of these nodes to take over: the first to answer a heartbeat, of those that have the log. Returns false if this
-    /// replica does not lead or none of the nodes can.
-    ///
-    /// From then on this replica accepts no proposals in this term. If the other node does not take over, the group
-    /// holds an election, in which this replica may be elected again.
+    /// The handovers that can wait until the receiver has logged what only the leader's memory has. Call it once.
+    pub(crate) fn planned_handovers(&self) -> mpsc::Receiver<WaitingHandover> {
+        let (sender, receiver) = mpsc::channel(1);
+        let _ = self.handovers.set(sender);
+        receiver
+    }
+
+    /// As [`Self::hand_over_at_once`], after a short wait for the receiver of [`Self::planned_handovers`].
     pub(crate) async fn hand_over(&self, nodes: &BTreeSet<NodeId>) -> bool {
-        if !self.leadership().borrow().here {
+        if self.successors(nodes).is_empty() {
             return false;
+        }
+        let (waiting, released) = oneshot::channel();
+        if let Some(handovers) = self.handovers.get()
+            && handovers.try_send(waiting).is_ok()
+        {
+            let wait_max = limits::CHECK_COUNT_WAIT_MAX;
+            let _ = self.env.timeout(wait_max, released).await;
+        }
+        self.hand_over_at_once(nodes).await
+    }
+
+    /// The voters on these nodes that could take over; none if this replica does not lead.
+    fn successors(&self, nodes: &BTreeSet<NodeId>) -> BTreeSet<u64> {
+        if !self.leadership().borrow().here {
+            return BTreeSet::new();
         }
         let members = self.members();
         let voters = members.nodes.iter().filter(|(replica, address)| {
@@ -41,7 +63,16 @@ impl Group {
                 && members.answering.contains(*replica)
                 && members.has_caught_up(**replica)
         });
-        let voters: BTreeSet<u64> = voters.map(|(replica, _)| *replica).collect();
+        voters.map(|(replica, _)| *replica).collect()
+    }
+
+    /// Asks one of these nodes to take over: the first to answer a heartbeat, of those that have the log. Returns false if this
+    /// replica does not lead or none of the nodes can.
+    ///
+    /// From then on this replica accepts no proposals in this term. If the other node does not take over, the group
+    /// holds an election, in which this replica may be elected again.
+    pub(crate) async fn hand_over_at_once(&self, nodes: &BTreeSet<NodeId>) -> bool {
+        let voters = self.successors(nodes);
         if voters.is_empty() {
             return false;
         }

@@ -43,6 +43,7 @@ pub(crate) use checkpoints::CheckpointError;
 pub(crate) use codec::AppliedPoint;
 pub(crate) use election::Duty;
 pub(crate) use group::{CheckedProposal, Group, GroupParts, Pending, Proposed, ReadRefused};
+pub(crate) use handover::WaitingHandover;
 pub(crate) use inbound::{FindGroup, Inbound, receive_snapshot};
 pub(crate) use members::{MemberChange, Members};
 pub(crate) use merge::{merge_frozen, merge_logs};

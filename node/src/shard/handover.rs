@@ -36,7 +36,7 @@ pub(crate) async fn run_leadership_guard(replicas: Arc<ReplicaSet>) {
             group.allow_leading(may_lead && system.contacts.was_dialled());
         }
         if !successors.is_empty() {
-            let handovers = join_all(groups.iter().map(|group| group.hand_over(&successors)));
+            let handovers = join_all(groups.iter().map(|it| it.hand_over_at_once(&successors)));
             // A group that waits for the disk must not delay the next round.
             let time_limit = system.delays().for_call(limits::CLOCK_CHECK_INTERVAL);
             let _ = system.env.timeout(time_limit, handovers).await;

@@ -5,7 +5,6 @@
 
 use std::iter::from_fn;
 use std::sync::Arc;
-use std::time::Duration;
 
 use quorate_core::ReadError;
 use quorate_core::ledger::{Answerer, CheckCounter};
@@ -44,18 +43,10 @@ pub(super) async fn run_reader(
             }
             Some(waiting[0].0)
         };
-        let received = match counts.time_left(env.monotonic()) {
-            None => Some(next().await),
-            Some(Duration::ZERO) => None,
-            Some(time_left) => env.timeout(time_left, next()).await.ok(),
-        };
-        let applied = match received {
+        let applied = match counts.unless_due(env, next()).await {
             Some(None) => return,
             Some(Some(entry)) => pace.confirmation(entry).await,
-            None => {
-                drop(counts.propose(env));
-                continue;
-            }
+            None => continue,
         };
         let room = limits::QUERY_BATCH_MAX - waiting.len();
         waiting.extend(from_fn(|| queue.try_recv().ok()).take(room));

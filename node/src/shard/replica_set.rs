@@ -318,7 +318,7 @@ impl ReplicaSet {
             Arc::clone(&group),
             queries,
             pace,
-            PendingCounts::new(requests.commands()),
+            PendingCounts::new(requests.commands(), group.planned_handovers()),
             Arc::clone(&self.system),
             policy(),
         );

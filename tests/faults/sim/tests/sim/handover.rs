@@ -1,12 +1,18 @@
 //! A leader hands its shard over while the followers still hear from it.
 
+use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_node::seams::RunningNode;
+use quorate_proto::command::CommandBody;
+use quorate_proto::encoding;
 use quorate_proto::ids::NodeId;
+use quorate_proto::internal::{shard_command, shard_reply};
 use quorate_proto::operation::OperationKind;
+use quorate_proto::query::{Answer, PageRequest, Query};
 use quorate_sim::faults::start_of;
+use quorate_sim::point_of_sale::{program, site_code};
 
 use crate::cluster::*;
 use crate::support::*;
@@ -22,6 +28,14 @@ fn drain(cluster: &Cluster, node: &Arc<RunningNode>) {
     env.spawn("drain", async move { node.drain().await });
 }
 
+fn read(cluster: &mut Cluster, nodes: &Nodes, query: &Query) -> Answer {
+    let query = shard_command::Body::Query(encoding::encode(query).into());
+    match &ask(cluster, nodes, &[query])[..] {
+        [shard_reply::Body::Query(reply)] => encoding::decode("answer", &reply.answer).unwrap(),
+        other => panic!("unexpected answer: {other:?}"),
+    }
+}
+
 /// A follower refuses other candidates for 650 ms after a heartbeat, of which up to 200 ms have passed.
 #[test]
 fn a_successor_is_elected_without_waiting_for_a_timeout() {
@@ -32,6 +46,37 @@ fn a_successor_is_elected_without_waiting_for_a_timeout() {
     cluster.run(Duration::from_millis(200));
     assert!(!nodes[old].observe(SHARD).unwrap().leads);
     assert_eq!(leader(&nodes, SHARD).map(|it| term(it)), Some(before + 1));
+}
+
+#[test]
+fn denied_checks_are_logged_before_a_handover() {
+    let (mut cluster, nodes) = Cluster::running(1);
+    put_program(&mut cluster, &nodes);
+    let CommandBody::RecordSale(mut too_large) = sale(1, site_code(0)) else {
+        panic!("not a sale");
+    };
+    too_large.sale.goods = NonZeroU32::new(3).unwrap().into();
+    read(&mut cluster, &nodes, &Query::Check(too_large.sale));
+
+    let old = leader_index(&nodes, SHARD);
+    drain(&cluster, &nodes[old]);
+    cluster.run(Duration::from_secs(1));
+    assert_ne!(leader_index(&nodes, SHARD), old);
+
+    let daily = Query::Daily {
+        program: program(),
+        first_date: 0,
+        last_date: 99_991_231,
+        page: PageRequest {
+            after: Vec::new(),
+            rows_max: 10,
+        },
+    };
+    let Answer::Daily(days) = read(&mut cluster, &nodes, &daily) else {
+        panic!("not a daily report");
+    };
+    let counted: Vec<_> = days.rows.iter().map(|it| it.1.denied_checks).collect();
+    assert_eq!(counted, [Some(1)]);
 }
 
 #[test]

@@ -123,6 +123,13 @@ fn a_seed_with_a_misdated_void_passes() {
     assert!(pass_chosen(&[22], 2, &[]) > 2 * 365);
 }
 
+/// A household is erased, a new rule counts the members of the class `other`, and a complete file lacks the household.
+#[test]
+#[cfg(not(debug_assertions))]
+fn a_seed_with_an_erased_household_passes() {
+    assert!(pass([91], 2).days > 365);
+}
+
 #[test]
 fn the_faults_of_the_fifth_version_are_found() {
     let checks = [

@@ -107,13 +107,7 @@ impl World {
         row: Entitlement,
         stamp: Stamp,
     ) -> Checked<register::RowChange> {
-        let query = Query::PlanRows(self.one_row(
-            who,
-            row,
-            Stamp::planned(stamp.dated_ms, stamp.ends_unlisted),
-        ));
-        let planned = RowEffects::try_from(self.cluster.read_about(who, &query)?);
-        let planned = planned.map_err(Failure::unexpected)?.rows[0];
+        let planned = self.plan_row(who, row, stamp)?;
         let effect = self.write_row(who, row, stamp)?;
         self.expect(
             Check::Register,
@@ -122,6 +116,26 @@ impl World {
             Ok(Some(effect)),
         )?;
         Ok(effect.change)
+    }
+
+    fn plan_row(&mut self, who: Who, row: Entitlement, stamp: Stamp) -> Checked<Option<RowEffect>> {
+        let stamp = Stamp::planned(stamp.dated_ms, stamp.ends_unlisted);
+        let query = Query::PlanRows(self.one_row(who, row, stamp));
+        let planned = RowEffects::try_from(self.cluster.read_about(who, &query)?);
+        Ok(planned.map_err(Failure::unexpected)?.rows[0])
+    }
+
+    /// Whether the household of a lapsed row was erased before a rule began to count its members. The model does not know when
+    /// the sweep comes, so it asks the ledger, but only about a row that is old enough.
+    fn is_household_erased(&mut self, who: Who, stamp: Stamp) -> Checked<bool> {
+        let row = self.holder(who).entitlement_at(i64::MAX);
+        let is_counted = self.counts_members_of_others(who.0) && row.on(self.today()).members > 1;
+        if !(is_counted && self.may_be_erased(who)) {
+            return Ok(false);
+        }
+        self.holder_mut(who);
+        let planned = self.plan_row(who, row, stamp)?;
+        Ok(planned.is_some_and(|it| it.before == translate::entitlement(Entitlement::NONE)))
     }
 
     pub(super) fn undo_import(&mut self) -> Checked {
@@ -193,6 +207,12 @@ impl World {
     }
 
     fn end_lacking(&mut self, program: usize, number: u32, stamp: Stamp, file: &File) -> Checked {
+        let mut lacking = Vec::new();
+        for index in (0..HOLDERS).filter(|it| file.rows.iter().all(|(named, _)| named != it)) {
+            if !self.is_household_erased((program, index), stamp)? {
+                lacking.push(index);
+            }
+        }
         let import = self.advance(program, number, Step::EndLacking)?;
         self.scan(program, import, Job::EndLacking(stamp))?;
         let today = self.today();
@@ -202,7 +222,7 @@ impl World {
         );
         let file_day = self.model.zone.day(stamp.dated_ms);
         let import = self.is_eighth().then_some(stamp.begun_ms);
-        for index in (0..HOLDERS).filter(|it| file.rows.iter().all(|(named, _)| named != it)) {
+        for index in lacking {
             if index == FOREIGNER && stamp.scheme.is_some() {
                 self.happen("complete files of one scheme");
                 continue;

@@ -64,6 +64,12 @@ impl Skips {
         }
     }
 
+    /// Moves the counts of an excuse to another one, which has its own largest share.
+    pub fn count_apart(&mut self, excuse: Excuse, apart: Excuse) {
+        let share = self.0.remove(&excuse).unwrap_or_default();
+        self.count(apart, share.skipped, share.of);
+    }
+
     /// A line for each excuse that was used.
     #[must_use]
     pub fn lines(&self) -> Vec<String> {

@@ -7,6 +7,9 @@ pub(crate) const REPAIRED_STOCK: Excuse = Excuse(
 );
 pub(crate) const LOST_ANSWER: Excuse = Excuse("calls are not compared: a repair lost their entry");
 pub(crate) const NEEDS_ARCHIVE: Excuse = Excuse("repairs are not made: they need the archive");
+/// [`Excuse::UNCERTAIN_TIMES`] for the holders of the extended program, whose calls differ.
+pub(crate) const UNCERTAIN_TIMES_OF_GRAIN: Excuse =
+    Excuse("holders of the extended program never show their shard's time");
 
 /// With fewer seeds, the shares depend too much on the plans of single ones.
 pub const SEEDS_MIN: u64 = 200;
@@ -18,6 +21,7 @@ pub const PERCENTS_MAX: &[(Excuse, f64)] = &[
     (NEEDS_ARCHIVE, 2.0),
     (Excuse::TWO_LOGS, 13.0),
     (Excuse::UNCERTAIN_TIMES, 16.0),
+    (UNCERTAIN_TIMES_OF_GRAIN, 16.0),
     (Excuse::UNTIMED_CHANGE, 9.0),
     (Excuse::BELIEVED_REFUSAL, 0.1),
 ];

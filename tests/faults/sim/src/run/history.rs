@@ -1,10 +1,11 @@
 //! Checks the history of each program at the end of a run, together with the cluster's totals and the stock of the sites.
 
-use quorate_check::Report;
 use quorate_check::history::{Fact, History, Stock, Totals};
+use quorate_check::{Excuse, Report};
 
 use super::{Driver, PAUSE};
 use crate::coverage::Event;
+use crate::excuses::UNCERTAIN_TIMES_OF_GRAIN;
 use crate::plan::SITES;
 use crate::point_of_sale::Scheme;
 use crate::shelves;
@@ -52,7 +53,11 @@ impl Driver {
                 Some(_) => {}
             }
         }
-        let report = quorate_check::check(&history);
+        let mut report = quorate_check::check(&history);
+        if scheme == Scheme::Grain {
+            let skipped = &mut report.skipped;
+            skipped.count_apart(Excuse::UNCERTAIN_TIMES, UNCERTAIN_TIMES_OF_GRAIN);
+        }
         self.coverage.skipped_in_history(&report.skipped);
         self.log.write(format_args!("{}: {report}", scheme.id()));
         let invariant = if scheme == Scheme::Mask {

@@ -11,6 +11,9 @@ import { chromium } from "playwright-core";
 /** Such as http://localhost:7450. */
 export const address = process.env.QUORATE_PUBLIC ?? "http://localhost:7450";
 
+/** How long any step may wait. It ends one that hangs, and must not measure the machine, which other tests keep busy. */
+export const PATIENCE_MS = 180_000;
+
 function isExecutable(path) {
   try {
     accessSync(path, constants.X_OK);
@@ -50,6 +53,7 @@ export async function launch({ isHuman = false, flags } = {}) {
   const newContext = browser.newContext.bind(browser);
   browser.newContext = async (options) => {
     const context = await newContext(options);
+    context.setDefaultTimeout(PATIENCE_MS);
     if (!isHuman) await context.addInitScript(readAtOnce);
     return context;
   };
@@ -68,9 +72,9 @@ export async function startConsole(further = ["--allow-changes"]) {
   throw new Error("the console has not started");
 }
 
-/** Waits until a condition holds, for long enough on a busy machine. `failure` is the error if it never does. */
+/** Waits until a condition holds. `failure` is the error if it never does. */
 export async function until(condition, failure, pauseMs = 100) {
-  for (const deadline = performance.now() + 60_000; !(await condition()); await sleep(pauseMs)) {
+  for (const deadline = performance.now() + PATIENCE_MS; !(await condition()); await sleep(pauseMs)) {
     if (performance.now() > deadline) throw new Error(failure);
   }
 }

@@ -41,7 +41,6 @@ async function openShop(name) {
 async function openTill(name, options = PHONE, script = () => {}) {
   await openShop(name);
   const page = await (await browser.newContext({ serviceWorkers: "block", ...options })).newPage();
-  page.setDefaultTimeout(60_000);
   page.on("dialog", (dialog) => dialog.accept());
   page.on("pageerror", (error) => errors.push(error.message));
   await page.addInitScript(script);
@@ -247,7 +246,7 @@ test("two cars alike are told apart after a reload, and a scan finishes each, al
   await says(other, /Left6\sL/, ".receipt");
   await ledgerHas(first, "7 petrol");
   await ledgerHas(second, "9 petrol");
-  await page.locator(".grants").waitFor({ state: "detached", timeout: 90_000 });
+  await page.locator(".grants").waitFor({ state: "detached" });
 });
 
 test("a saved file has settlements, also with nothing handed over, and undoings", async () => {

@@ -78,7 +78,7 @@ async function isInView(selector) {
 async function reconnect() {
   await page.context().setOffline(false);
   await page.evaluate(() => dispatchEvent(new Event("online")));
-  await page.locator(".state.good").waitFor({ timeout: 60_000 });
+  await page.locator(".state.good").waitFor();
 }
 
 test("the camera reads a printed card, the pump is authorised, and what was pumped counts", async () => {

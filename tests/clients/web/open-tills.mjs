@@ -10,7 +10,6 @@ import { launch } from "./browser.mjs";
 import { PHONE } from "./forecourt.mjs";
 import { show } from "./till.mjs";
 
-const PATIENCE_MS = 180_000;
 const [gateway, port] = [process.argv[2], Number(process.argv[3])];
 
 // Without TLS, a browser runs a till only at localhost.
@@ -32,7 +31,6 @@ const commands = {
    */
   async register(link) {
     const page = await (await browser.newContext(PHONE)).newPage();
-    page.setDefaultTimeout(PATIENCE_MS);
     await page.goto(link);
     await page.locator(".enrol form button").click();
     await page.locator("#id").waitFor();

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { after, test } from "node:test";
 import { setTimeout as sleep } from "node:timers/promises";
 import { chromium } from "playwright-core";
-import { executable, quietFlags, readAtOnce } from "./browser.mjs";
+import { executable, PATIENCE_MS, quietFlags, readAtOnce } from "./browser.mjs";
 import { customer, enrol, sell, tills, undo } from "./till.mjs";
 
 const { QUORATE, QUORATE_GATEWAY_CONFIG, QUORATE_GATEWAY_PID } = process.env;
@@ -50,7 +50,7 @@ async function open() {
     `--user-data-dir=${profile}`,
   ]);
   let browser;
-  for (const deadline = Date.now() + 60000; !browser; await sleep(100)) {
+  for (const deadline = Date.now() + PATIENCE_MS; !browser; await sleep(100)) {
     assert.ok(Date.now() < deadline, "the browser has not started");
     try {
       const [port] = readFileSync(portFile, "utf8").split("\n");
@@ -59,6 +59,7 @@ async function open() {
     } catch {}
   }
   const page = await browser.contexts()[0].newPage();
+  page.setDefaultTimeout(PATIENCE_MS);
   await page.addInitScript(readAtOnce);
   page.on("dialog", (dialog) => dialog.accept());
   return { child, page };
@@ -120,7 +121,7 @@ test("a day without network: every sale is recorded once", async () => {
   start(QUORATE, ["gateway", "--config", QUORATE_GATEWAY_CONFIG]);
   // The till would try again within a minute. It does so at once if the browser reports a network.
   await page.evaluate(() => setInterval(() => dispatchEvent(new Event("online")), 1000));
-  await page.locator(".state.good").waitFor({ timeout: 120_000 });
+  await page.locator(".state.good").waitFor();
   assert.ok(uploads.length > 0 && Math.max(...uploads) < 10_000, "an upload takes more than two seconds at 40 kbit/s");
 
   const numbers = Array.from({ length: 410 }, (_, at) => 5000 + at);

@@ -30,7 +30,6 @@ function movableClock() {
 
 async function open(context, site, screen = PHONE) {
   const page = await browser.newPage({ ...screen, locale: "en-US", serviceWorkers: "block" });
-  page.setDefaultTimeout(60_000);
   page.on("dialog", (dialog) => dialog.accept());
   page.on("pageerror", (error) => assert.fail(error.message));
   context.after(() => page.close());

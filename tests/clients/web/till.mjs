@@ -1,6 +1,6 @@
 // A till in a browser, as a clerk uses it.
 
-import { quorate } from "./browser.mjs";
+import { PATIENCE_MS, quorate } from "./browser.mjs";
 
 /** Such as http://localhost:7551. */
 export const tills = process.env.QUORATE_TILLS;
@@ -54,13 +54,13 @@ export async function undo(page, row) {
 
 /** The text of an element, as soon as it is there. A locator looks only at intervals, and slowly beside a list of 400 sales. */
 const textOf = (page, selector) =>
-  page.evaluate(async (selector) => {
-    for (const deadline = performance.now() + 30_000; !document.querySelector(selector); ) {
+  page.evaluate(async ([selector, patienceMs]) => {
+    for (const deadline = performance.now() + patienceMs; !document.querySelector(selector); ) {
       if (performance.now() > deadline) throw new Error(`there is no ${selector}`);
       await new Promise((resolve) => setTimeout(resolve, 4));
     }
     return document.querySelector(selector).textContent;
-  }, selector);
+  }, [selector, PATIENCE_MS]);
 
 /**
  * Sells what is offered, also if the till doubts it; `answer` is "good", or "paper" without a connection.

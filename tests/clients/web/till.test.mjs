@@ -626,7 +626,7 @@ test("a slip gets the right time if the clock is a day ahead", async () => {
   // The ledger cannot record it yet, and the till learns the time from the next answer.
   await show(page, customer(9));
   await page.getByText("시계가 5분 넘게 틀립니다").waitFor();
-  await page.locator(".state.good").waitFor({ timeout: 90_000 });
+  await page.locator(".state.good").waitFor();
   const { purchases } = quorate("admin", "history", customer(8));
   assert.equal(purchases.length, 1);
   assert.ok(Math.abs(Date.parse(purchases[0].sold_at) - Date.now()) < 5 * 60 * 1000, purchases[0].sold_at);
@@ -670,7 +670,7 @@ test("a clock that falls back while the browser is closed gives no second ration
   await show(page, customer(31));
   await page.locator(".answer.good", { hasText: "여기서 이미 구매: 2개" }).waitFor();
   await page.unroute("**/GetStock");
-  await page.locator(".state.good").waitFor({ timeout: 90_000 });
+  await page.locator(".state.good").waitFor();
   const { purchases } = quorate("admin", "history", customer(31));
   assert.ok(Math.abs(Date.parse(purchases[0].sold_at) - Date.now()) < 5 * 60 * 1000, purchases[0].sold_at);
   await page.context().close();
@@ -707,7 +707,7 @@ test("the clerk corrects a slip that was written with a wrong clock", async () =
   const inSeoul = new Date(soldAt.getTime() + 9 * 60 * 60 * 1000).toISOString().slice(0, 16);
   await field.fill(inSeoul);
   await page.locator("aside form button").click();
-  await page.locator(".state.good").waitFor({ timeout: 90_000 });
+  await page.locator(".state.good").waitFor();
   const { purchases } = quorate("admin", "history", customer(33));
   assert.deepEqual(purchases.map((purchase) => Date.parse(purchase.sold_at)), [soldAt.getTime()]);
   await page.context().close();

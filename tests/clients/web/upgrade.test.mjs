@@ -46,7 +46,6 @@ async function start(context, isOld) {
   });
   await once(server.listen(0, "127.0.0.1").unref(), "listening");
   const page = await browser.newPage({ locale: "en-US" });
-  page.setDefaultTimeout(90_000);
   page.on("dialog", (dialog) => dialog.accept());
   context.after(() => page.close());
   return { line, page, address: `http://localhost:${server.address().port}` };

@@ -59,7 +59,6 @@ export async function startLine() {
 export async function openPage(browser) {
   const context = await browser.newContext({ locale: "ko-KR", viewport: { width: 1280, height: 800 } });
   await context.clock.setSystemTime(Date.now() + Number(QUORATE_CLOCK_OFFSET_MS));
-  context.setDefaultTimeout(120_000);
   const page = await context.newPage();
   page.on("dialog", (dialog) => dialog.accept());
   return page;

@@ -1,6 +1,5 @@
 //! A leader hands its shard over while the followers still hear from it.
 
-use std::num::NonZeroU32;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -52,11 +51,15 @@ fn a_successor_is_elected_without_waiting_for_a_timeout() {
 fn denied_checks_are_logged_before_a_handover() {
     let (mut cluster, nodes) = Cluster::running(1);
     put_program(&mut cluster, &nodes);
-    let CommandBody::RecordSale(mut too_large) = sale(1, site_code(0)) else {
+    let CommandBody::RecordSale(mut command) = sale(1, site_code(0)) else {
         panic!("not a sale");
     };
-    too_large.sale.goods = NonZeroU32::new(3).unwrap().into();
-    read(&mut cluster, &nodes, &Query::Check(too_large.sale));
+    command.sale.site_suspended = true;
+    let answer = read(&mut cluster, &nodes, &Query::Check(command.sale));
+    assert!(
+        matches!(&answer, Answer::Check(verdict) if verdict.denied.is_some()),
+        "{answer:?}"
+    );
 
     let old = leader_index(&nodes, SHARD);
     drain(&cluster, &nodes[old]);

@@ -227,16 +227,12 @@ impl Driver {
     async fn check_catch_up(&self, poor: PoorNode) -> Result<(), Violation> {
         let conditions = &self.plan.lasting;
         let position = site_key(0).position();
-        let mut shards = self.cluster.shards().into_iter();
-        let shard = shards.find(|it| it.range.is_some_and(|range| range.contains(position)));
         let others = self.plan.node_ids().filter(|node| *node != poor.node);
         let lines = others.map(|node| conditions.line(&self.plan, node, poor.node));
         // The other replicas must be able to commit the write without this one.
         let is_only_one = conditions.obstacle.is_none() && conditions.loss_per_mille == 0;
         let line = lines.min_by_key(|line| line.rate()).filter(|_| is_only_one);
-        let (Some(shard), Some(line), Some((gateway, env))) =
-            (shard, line, self.cluster.gateway(0))
-        else {
+        let Some((line, (gateway, env))) = line.zip(self.cluster.gateway(0)) else {
             return Ok(());
         };
         let command = CommandBody::PutSites(vec![site_profile(0); BULK_SITES]);
@@ -248,17 +244,15 @@ impl Driver {
         let writes = (0..commands).map(|_| gateway.write(position, &command, deadline));
         let written = try_join_all(writes).await;
         let written = written.map_err(|error| violated(MAJORITY_SELLS)(error.to_string()))?;
-        let last = written
-            .iter()
-            .map(|(_, at)| at.log_index)
-            .max()
-            .unwrap_or(0);
+        // A split or a merge may move the site meanwhile, always to a shard with a higher id.
+        let positions = written.iter().map(|(_, at)| (at.shard, at.log_index));
+        let (shard, last) = positions.max().unwrap_or_default();
         let time_limit =
             self.time_limit(FAILOVER) + line.time_for(commands * command_bytes) * CATCH_UP_FACTOR;
         let deadline = self.env.monotonic() + time_limit;
         let is_behind = || {
             self.cluster.replicas().iter().any(|(node, seen)| {
-                (*node, seen.shard) == (poor.node, shard.shard)
+                (*node, seen.shard.get()) == (poor.node, shard)
                     && seen.applied.is_none_or(|at| at.index < last)
             })
         };

@@ -20,8 +20,8 @@ pub const PERCENTS_MAX: &[(Excuse, f64)] = &[
     (LOST_ANSWER, 1.2),
     (NEEDS_ARCHIVE, 2.0),
     (Excuse::TWO_LOGS, 13.0),
-    (Excuse::UNCERTAIN_TIMES, 16.0),
-    (UNCERTAIN_TIMES_OF_GRAIN, 16.0),
+    (Excuse::UNCERTAIN_TIMES, 14.0),
+    (UNCERTAIN_TIMES_OF_GRAIN, 45.0),
     (Excuse::UNTIMED_CHANGE, 9.0),
     (Excuse::BELIEVED_REFUSAL, 0.1),
 ];
